@@ -71,9 +71,8 @@ static bool take_settings(struct queue_feed *q)
     if (strcmp(path, "journal") == 0) {
         path = "";
     } else if (path[0] == '\0') {
-        path = file[0] == '/' && strncmp(file, "/dev/", 5) != 0 ? file
-               : access(SYSTEM_LOG, R_OK) == 0                  ? SYSTEM_LOG
-                                                                : "";
+        bool device = strncmp(file, "/dev/", 5) == 0 && strncmp(file, "/dev/shm/", 9) != 0;
+        path = file[0] == '/' && !device ? file : access(SYSTEM_LOG, R_OK) == 0 ? SYSTEM_LOG : "";
     }
     snprintf(q->log_path, sizeof(q->log_path), "%s", path);
     return true;
