@@ -215,7 +215,7 @@ static void by_end(struct feed *f, struct feed_user *u, const struct visit *v)
     if (v->end == VISIT_OK && v->listings > 0) {
         feed_dovecot_answers(f, true);
     }
-    u->unnamed = u->unnamed && v->end != VISIT_UNANSWERED && v->end != VISIT_LEASE_HELD;
+    u->unnamed = v->end == VISIT_UNANSWERED || v->end == VISIT_LEASE_HELD ? 0 : u->unnamed;
     switch (v->end) {
         case VISIT_OK:
             u->failures = u->unknown = 0;
@@ -246,7 +246,7 @@ static void by_end(struct feed *f, struct feed_user *u, const struct visit *v)
             user_gone(f, u);
             u->patient_until_ms = now_ms(f) + turn_patience_ms(++u->unknown);
             log_warn("event=feed.user_unknown user=%s why=\"%s\"", u->name, v->why);
-            if (f->config.users_file[0] != '\0' && !u->unnamed) {
+            if (f->config.users_file[0] != '\0' && u->unnamed == 0) {
                 trouble_raise(&f->troubles, TROUBLE_USER_UNKNOWN, u->name,
                               clock_wall_ms(&clock_system), &(struct trouble_facts){0});
             }
@@ -378,7 +378,7 @@ static void not_named(void *arg, struct feed_user *u)
     struct feed *f = arg;
     if (u->seen != f->sweep.number && u->state == USER_IDLE) {
         user_gone(f, u);
-        if (former_asks(u)) {
+        if (former_asks(u, now_ms(f))) {
             enqueue(f, u, 0);
         }
     }

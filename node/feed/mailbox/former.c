@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/log_line.h"
+#include "node/feed/mailbox/turn.h"
 
 static void ask_next(struct former *f);
 
@@ -122,9 +123,12 @@ void former_swept(struct former *f)
     }
 }
 
-bool former_asks(struct feed_user *u)
+bool former_asks(struct feed_user *u, uint64_t now_ms)
 {
-    bool ask = (!u->loaded || has_reported(u)) && !u->unnamed;
-    u->unnamed = u->unnamed || ask;
+    bool ask = u->unnamed == 0 ? !u->loaded || has_reported(u)
+                               : has_reported(u) && now_ms >= u->unnamed_until_ms;
+    if (ask) {
+        u->unnamed_until_ms = now_ms + turn_patience_ms(++u->unnamed);
+    }
     return ask;
 }

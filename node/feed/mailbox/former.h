@@ -34,8 +34,9 @@ struct former {
 void former_init(struct former *f, const struct visit_world *world, struct roster *roster,
                  const struct user_filter *filter);
 void former_swept(struct former *f);
-/* The last sweep did not name this user. If the record may say that this store has its mail, one
- * visit has to ask Dovecot, and reports the loss if there is no such user: true, once. */
-bool former_asks(struct feed_user *u);
+/* The last sweep did not name this user. If the record may say that this store has its mail, a
+ * visit has to ask Dovecot, and reports the loss if there is no such user. Dovecot's cache may know
+ * a deleted user for an hour. So this says true again, each time later. */
+bool former_asks(struct feed_user *u, uint64_t now_ms);
 
 #endif

@@ -80,13 +80,14 @@ struct feed_user {
     unsigned unknown;          /* visits in a row for which Dovecot had no such user */
     /* After a failure. A person's touch and signs of recovery (sweep.h) end it earlier. */
     uint64_t patient_until_ms;
-    unsigned left_over_n;     /* visits in a row that got no further with a mailbox */
-    struct user_stuck *stuck; /* since Dovecot gave no answer; NULL: it does. Owned */
-    uint32_t seen;            /* the last sweep that named it */
-    uint32_t recorded;        /* the last round of former.h that found it in the record */
-    bool unnamed;             /* no sweep names it any more, and a visit has asked why */
-    uint32_t shard;           /* 0: not known yet */
-    uint64_t clean_ms;        /* all that it held then is reported (position.h); 0: never */
+    unsigned left_over_n;      /* visits in a row that got no further with a mailbox */
+    struct user_stuck *stuck;  /* since Dovecot gave no answer; NULL: it does. Owned */
+    uint32_t seen;             /* the last sweep that named it */
+    uint32_t recorded;         /* the last round of former.h that found it in the record */
+    unsigned unnamed;          /* no sweep names it any more; so many visits have asked why */
+    uint64_t unnamed_until_ms; /* the next one waits */
+    uint32_t shard;            /* 0: not known yet */
+    uint64_t clean_ms;         /* all that it held then is reported (position.h); 0: never */
     struct ask_lease lease;
     bool leads; /* the record follows this store, so the user is at home here */
     struct copy_user copy;

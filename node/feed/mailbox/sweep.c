@@ -78,7 +78,7 @@ static void user_add(struct sweep *s, const char *name)
         return;
     }
     u->seen = s->number;
-    u->unnamed = false;
+    u->unnamed = 0;
     s->users_seen++;
     if (u->unread_ms != 0 && u->unread_ms <= uv_now(s->world->loop) && u->state == USER_IDLE) {
         feed_user_unload(u);
