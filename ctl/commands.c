@@ -1,9 +1,8 @@
 /* The table of commands, in the order in which --help shows them. */
 #include "ctl/commands.h"
 
-#include <limits.h>
-#include <string.h>
-
+#define MENDS_MAIL \
+    .marks = LEADER | DANGER, .timeout_ms = 600000, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
 #define LEADER  COMMAND_NEEDS_LEADER
 #define DANGER  COMMAND_DANGEROUS
 #define OFFLINE COMMAND_OFFLINE
@@ -332,18 +331,15 @@ const struct command commands[] = {
      .run = run_store_forget},
     {.words = "store rejoin",
      .summary = "bring home what only a returned mail store has",
-     .text =
-         "Use this when a lost site is back, and its users have another home by now. Its mail "
-         "store is the copy then. Mail that was never copied is only there: that of the last "
-         "seconds, and what was delivered after the switch.\n\n"
-         "The plan names the users, and how many messages each has. The feeds then bring this "
-         "mail to the home of each user, within a day. It gets new UIDs there, and nothing else "
-         "changes. Mail that a user has deleted at home stays deleted. Afterwards the store is "
-         "an exact copy again.",
+     .text = "Use this when a lost site is back, and its users have another home by now. Its mail "
+             "store is the copy then. Mail that was never copied is only there: that of the last "
+             "seconds, and what was delivered after the switch.\n\n"
+             "The plan names the users, and how many messages each has. The feeds then bring this "
+             "mail to the home of each user. It gets new UIDs there, and nothing else "
+             "changes. Mail that a user has deleted at home stays deleted. Afterwards the store is "
+             "an exact copy again.",
      .args = "STORE",
-     .marks = LEADER | DANGER,
-     .timeout_ms = 600000,
-     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
+     MENDS_MAIL,
      .examples = {{"store rejoin beijing --plan", "whose mail is only there"},
                   {"store rejoin beijing --confirm beijing --reason FIRE", "bring it home"}},
      .run = run_store_rejoin},
@@ -398,6 +394,40 @@ const struct command commands[] = {
      .examples = {{"copy check", "the only two mail stores"},
                   {"copy check beijing shanghai", "two of several"}},
      .run = run_copy_check},
+    {.words = "copy seed",
+     .summary = "complete a copy that you have brought with rsync or on a disk",
+     .text = "STORE has an older image of the mail of its partner. The feeds add what is new by "
+             "themselves. But the image also has messages that users have deleted since. This "
+             "command deletes them in STORE, and copies mailboxes again that have gaps. Nothing "
+             "changes at home.",
+     .args = "STORE",
+     MENDS_MAIL,
+     .examples = {{"copy seed shanghai --plan", "what only the image has, and what it lacks"}},
+     .run = run_copy_seed},
+    {.words = "copy repair",
+     .summary = "make a copy equal to its home again",
+     .text = "Use this when somebody has delivered or deleted mail at the copy. Mail that only the "
+             "copy has goes to the home first, and gets new UIDs there. Then the mailboxes that "
+             "differ are copied again. With --store: all copies in this store that differ.",
+     .args = "[USER...]",
+     .flags = {"store"},
+     MENDS_MAIL,
+     .examples = {{"copy repair anna --plan", "how anna's copy differs"},
+                  {"copy repair anna --confirm anna --reason STRAY", "repair it"}},
+     .run = run_copy_repair},
+    {.words = "copy restore",
+     .summary = "give a home its lost mail back from the copy",
+     .text =
+         "Use this after a dead disk, or when held deletions were an accident. Lost folders come "
+         "back with their UIDs, and the mail that was delivered meanwhile is added. Single "
+         "messages come back with new UIDs; then clusterctl held release gives up the old "
+         "ones. With --store: all users whose home this store is.",
+     .args = "[USER...]",
+     .flags = {"store"},
+     MENDS_MAIL,
+     .examples = {{"copy restore --store beijing --plan", "what the copies have and lack"},
+                  {"copy restore anna --confirm anna --reason DISK", "restore one user"}},
+     .run = run_copy_restore},
     {.words = "held list",
      .summary = "the deletions that wait for you",
      .text = "Shows the mailboxes whose messages are missing in their mail store. The store does "
@@ -660,114 +690,3 @@ const struct command commands[] = {
      .run = run_man},
 };
 const size_t commands_n = sizeof(commands) / sizeof(commands[0]);
-
-/* ---- reading a row ---- */
-
-size_t command_noun_size(const struct command *c)
-{
-    return strcspn(c->words, " ");
-}
-
-bool command_has_noun(const struct command *c, const char *noun, size_t size)
-{
-    return command_noun_size(c) == size && memcmp(c->words, noun, size) == 0;
-}
-
-bool command_begins_noun(const struct command *c)
-{
-    for (const struct command *before = commands; before < c; before++) {
-        if (command_has_noun(before, c->words, command_noun_size(c))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-const struct noun *noun_find(const char *name, size_t size)
-{
-    for (size_t i = 0; i < nouns_n; i++) {
-        if (strlen(nouns[i].name) == size && memcmp(nouns[i].name, name, size) == 0) {
-            return &nouns[i];
-        }
-    }
-    return NULL;
-}
-
-bool command_takes(const struct command *c, const struct option_row *row)
-{
-    for (size_t i = 0; c != NULL && i < COMMAND_FLAGS_MAX && c->flags[i] != NULL; i++) {
-        if (strcmp(c->flags[i], row->name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-const char *command_arg(const struct command *c, unsigned n, size_t *out_size)
-{
-    const char *at = c->args != NULL ? c->args : "";
-    for (; *at != '\0'; n--) {
-        size_t size = strcspn(at, " ");
-        if (n == 0) {
-            at += at[0] == '[';
-            *out_size = strcspn(at, " ].");
-            return at;
-        }
-        at += size + (at[size] == ' ');
-    }
-    return NULL;
-}
-
-void command_args_range(const struct command *c, unsigned *out_min, unsigned *out_max)
-{
-    const char *at = c->args != NULL ? c->args : "";
-    *out_min = 0;
-    *out_max = 0;
-    while (*at != '\0') {
-        size_t size = strcspn(at, " ");
-        *out_min += at[0] != '[';
-        *out_max += 1;
-        at += size + (at[size] == ' ');
-    }
-    if (c->args != NULL && strstr(c->args, "...") != NULL) {
-        *out_max = UINT_MAX;
-    }
-}
-
-static bool has_exit(const struct command *c, enum exit_code code)
-{
-    for (size_t i = 0; i < COMMAND_EXITS_MAX && c->exits[i] != EXIT_HEALTHY; i++) {
-        if (c->exits[i] == code) {
-            return true;
-        }
-    }
-    switch (code) {
-        case EXIT_HEALTHY:
-        case EXIT_BUG:
-        case EXIT_REFUSED:
-        case EXIT_USAGE:
-            return true;
-        case EXIT_DEGRADED:
-        case EXIT_CRITICAL:
-            return (c->marks & COMMAND_VIEW) != 0;
-        case EXIT_NO_QUORUM:
-        case EXIT_TIMED_OUT:
-        case EXIT_UNREACHABLE:
-        case EXIT_DENIED:
-        case EXIT_VERSION:
-        case EXIT_CONFIG:
-            return (c->marks & COMMAND_OFFLINE) == 0;
-        default:
-            return false;
-    }
-}
-
-void command_each_exit(const struct command *c, void (*each)(void *arg, enum exit_code code),
-                       void *arg)
-{
-    for (size_t i = 0; i < exit_rows_n; i++) {
-        if (has_exit(c, exit_rows[i].code)) {
-            each(arg, exit_rows[i].code);
-        }
-    }
-}

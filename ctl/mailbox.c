@@ -385,30 +385,38 @@ enum exit_code run_mailbox_changes(struct ctl *c)
 
 /* ---- touch ---- */
 
-enum exit_code run_mailbox_touch(struct ctl *c)
+enum status mailbox_touch(struct ctl *c, const char *user, const char *mailbox,
+                          struct call_answer *a, enum exit_code *out_code)
 {
     Mq__RequestHeader header = MQ__REQUEST_HEADER__INIT;
     Mq__Touch touch = MQ__TOUCH__INIT;
-    struct call_answer a = {0};
-    struct screen s;
-    enum exit_code code;
     uint8_t packed[2048];
-    touch.user = (char *)c->arguments.args[0];
-    touch.mailbox = (char *)(c->arguments.args_n > 1 ? c->arguments.args[1] : "");
+    touch.user = (char *)user;
+    touch.mailbox = (char *)mailbox;
     if (mq__touch__get_packed_size(&touch) > sizeof(packed)) {
-        return ctl_usage(c, "the names are too long");
+        *out_code = ctl_usage(c, "the names are too long");
+        return STATUS_TOO_BIG;
     }
     struct bytes payload = {packed, mq__touch__pack(&touch, packed)};
     header.op = MQ__OP__OP_TOUCH;
-    if (ctl_call(c, &header, payload, CALL_REPEAT, &a, &code) != OK) {
+    return ctl_call(c, &header, payload, CALL_REPEAT, a, out_code);
+}
+
+enum exit_code run_mailbox_touch(struct ctl *c)
+{
+    struct call_answer a = {0};
+    struct screen s;
+    enum exit_code code;
+    const char *user = c->arguments.args[0];
+    if (mailbox_touch(c, user, c->arguments.args_n > 1 ? c->arguments.args[1] : "", &a, &code) !=
+        OK) {
         call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "touch");
     ctl_source(c, &s, &a);
-    text_format(s.summary, sizeof(s.summary), "the connected feeds were asked to look at %s",
-                touch.user);
-    json_object_set_new(s.data, "user", json_text(touch.user));
+    text_format(s.summary, sizeof(s.summary), "the connected feeds were asked to look at %s", user);
+    json_object_set_new(s.data, "user", json_text(user));
     call_answer_clear(&a);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }

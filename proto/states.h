@@ -43,20 +43,40 @@ enum operation_kind {
     OPERATION_VERIFY_DEEP
 };
 
+/* How an administrator wants the home and the copy of a user made equal (node/bodies/mend.h). */
+enum mend {
+    MEND_NONE,
+    MEND_REPAIR,  /* mail that only the copy has comes home */
+    MEND_RESTORE, /* the home gets back what it has lost */
+    MEND_SEED,    /* the copy is an old image of the home: mail that only it has is deleted */
+    MENDS
+};
+
+/* The mail that a run of the copier carries. */
+enum mail_way {
+    MAIL_TO_COPY,
+    /* To the home: */
+    MAIL_STRANDED, /* some messages of one mailbox */
+    MAIL_FOLDER,   /* a folder that the home never had */
+    MAIL_LOST,     /* a folder that the home may have lost */
+    MAIL_WAYS
+};
+
 /* How a run of the copier of mail ends. */
 enum mail_end {
     MAIL_END_DONE,
-    MAIL_END_AGAIN,     /* done, and the next run has more to do */
-    MAIL_END_HELD,      /* done without the deletions, which wait for an administrator */
-    MAIL_END_DIVERGED,  /* the same, because the copy has mail that the home never had */
-    MAIL_END_FAILED,    /* by Dovecot of either side */
-    MAIL_END_LOST,      /* the connection between the feeds */
-    MAIL_END_NO_USER,   /* the Dovecot of the copy does not know the user */
-    MAIL_END_NOT_HOME,  /* the record has another home of the user */
-    MAIL_END_NO_HOME,   /* the record has none */
-    MAIL_END_UNSURE,    /* the cluster does not answer, so the gate lets nothing in */
-    MAIL_END_HOME_LOST, /* the home has lost mail, and the record does not know it yet */
-    MAIL_END_REPLACED,  /* home and copy have different INBOXes */
+    MAIL_END_AGAIN,        /* done, and the next run has more to do */
+    MAIL_END_HELD,         /* done without the deletions, which wait for an administrator */
+    MAIL_END_DIVERGED,     /* the same, because the copy has mail that the home never had */
+    MAIL_END_FAILED,       /* by Dovecot of either side */
+    MAIL_END_LOST,         /* the connection between the feeds */
+    MAIL_END_NO_USER,      /* the Dovecot of the copy does not know the user */
+    MAIL_END_NOT_HOME,     /* the record has another home of the user */
+    MAIL_END_NO_HOME,      /* the record has none */
+    MAIL_END_UNSURE,       /* the cluster does not answer, so the gate lets nothing in */
+    MAIL_END_HOME_LOST,    /* the home has lost mail, and the record does not know it yet */
+    MAIL_END_REPLACED,     /* home and copy have different INBOXes */
+    MAIL_END_SAME_STORAGE, /* home and copy are the same files */
     MAIL_ENDS
 };
 

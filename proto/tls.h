@@ -19,7 +19,7 @@
 #define ALPN_PEER   "mailquorum-peer/1"
 #define ALPN_CLIENT "mailquorum-client/1"
 #define ALPN_COPY   "mailquorum-copy/1"
-#define ALPN_MAIL   "mailquorum-mail/1" /* between the feeds of two mail hosts */
+#define ALPN_MAIL   "mailquorum-mail/2" /* between the feeds of two mail hosts */
 
 enum tls_identity_kind { TLS_NOBODY = 0, TLS_NODE, TLS_HOST, TLS_OPERATOR };
 struct tls_identity {

@@ -115,8 +115,9 @@ static const struct trouble_row {
     {TROUBLE_INBOX_REPLACED, CAUSE_NONE,
      "the INBOX is gone or was replaced. Perhaps the mail store is not mounted. Nothing of this "
      "user is reported as deleted",
-     "mount the mail store. If the change is intended, set [dovecot] inbox_replaced = delete and "
-     "restart the feed; set it back afterwards, because it holds for all users of that host"},
+     "mount the mail store. If its disk is lost: clusterctl copy restore USER --plan. If the "
+     "change "
+     "is intended, set [dovecot] inbox_replaced = delete for one start of the feed"},
     {TROUBLE_UNASSIGNED, CAUSE_NONE,
      "%u users have no shard, so their mail is not recorded; one is %n",
      "clusterctl user assign %n SHARD"},
@@ -223,14 +224,15 @@ static const struct trouble_row {
     {TROUBLE_DIVERGED, CAUSE_NONE,
      "the copy of this user at %n has other messages under the same numbers: %u of them are not in "
      "the record",
-     "save what only this copy has, and make the copy anew. docs/messages.md says how"},
+     "clusterctl copy repair USER --plan brings these messages home, and makes the copy equal"},
     {TROUBLE_QUEUE_DOWN, CAUSE_NONE, "Postfix on %n does not run, so it delivers no mail",
      "start Postfix on %n (systemctl start postfix). Its log says why it ended"},
     {TROUBLE_COPY, CAUSE_NONE,
      "the mail of this user is not copied to store %n: %u tries in a row failed", LOOK_AT_COPY},
     {TROUBLE_COPY, CAUSE_COPY + MAIL_END_DONE,
      "some mail of this user is at this site only, although it was copied to store %n",
-     LOOK_AT_COPY},
+     "the copy has probably lost these messages: clusterctl copy repair USER --plan. The log of "
+     "Dovecot on both hosts names other reasons"},
     {TROUBLE_COPY, CAUSE_COPY + MAIL_END_NO_HOME,
      "the mail of this user is not copied, because the record does not know where its home is",
      "clusterctl home set USER --to STORE"},
@@ -254,8 +256,11 @@ static const struct trouble_row {
     {TROUBLE_COPY, CAUSE_COPY + MAIL_END_REPLACED,
      "the mail of this user is not copied, because the INBOX at home and that in store %n are two "
      "different mailboxes",
-     "look whether the mail store of the home is mounted. Only if its INBOX is the right one, move "
-     "the user's mail in the other store aside: it is copied anew"},
+     "look whether the mail store of the home is mounted. If its disk is lost: clusterctl copy "
+     "restore USER --plan. If the INBOX at home is the right one, see docs/copying.md"},
+    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_SAME_STORAGE,
+     "the mail exists only once: the host of store %n sees the same files as this one",
+     "give each site a storage of its own. Two hosts that mount the same one are one mail store"},
     {TROUBLE_COPY_FEED, CAUSE_NONE, "no mail is copied: the feed of store %n does not answer at %n",
      "check that mailfeed runs there with [copy] listen, and that the firewall lets this host "
      "through"},
@@ -419,8 +424,14 @@ const char *words_operation_unit(uint32_t kind)
 
 const char *words_mail_end(uint32_t end)
 {
-    static const char *const names[] = {"done",    "again",  "held",      "diverged",
-                                        "failed",  "lost",   "no_user",   "not_home",
-                                        "no_home", "unsure", "home_lost", "replaced"};
+    static const char *const names[] = {
+        "done",     "again",   "held",   "diverged",  "failed",   "lost",        "no_user",
+        "not_home", "no_home", "unsure", "home_lost", "replaced", "same_storage"};
     return end < MAIL_ENDS ? names[end] : "unknown";
+}
+
+const char *words_mend(uint32_t mend)
+{
+    static const char *const names[] = {"none", "repair", "restore", "seed"};
+    return mend < MENDS ? names[mend] : "unknown";
 }

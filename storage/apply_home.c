@@ -6,8 +6,8 @@
  *   set      an administrator names the next home. Nothing else changes yet
  *   confirm  the feed of the next home is ready: it lets no copy of the old home's mail in any
  *            more. Only now the home changes
- *   rejoin   an administrator lets the home take in what only its copy has, because that store was
- *            the home before (node/bodies/stranded.h). This ends with the home, or after REJOIN_MS
+ *   mend     an administrator wants home and copy equal again (node/bodies/mend.h). This ends when
+ *            the feed of the home confirms it, and with any other order
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
@@ -18,6 +18,8 @@
 #include "storage/apply.h"
 
 #include <string.h>
+
+#include "proto/states.h"
 
 bool apply_owner_get(struct apply *a, struct bytes user, struct owner_row *out_row)
 {
@@ -108,17 +110,14 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
     }
     struct home h = owner.home;
     bool stays = store == h.store && h.next == 0;
-    if (!c->rejoin && (store == h.next || stays)) {
+    if (c->mend == MEND_NONE && h.mend == MEND_NONE && (store == h.next || stays)) {
         return OK; /* said twice */
     }
-    if (c->generation != h.generation || (c->rejoin && !stays)) {
+    if (c->generation != h.generation || c->mend >= MENDS || (c->mend != MEND_NONE && !stays)) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
     }
-    if (c->rejoin) {
-        h.rejoin_ms = a->rows->system.time_ms;
-        change_home(a, user, &owner, &h);
-        return OK;
-    }
+    h.mend = (uint8_t)c->mend;
+    h.mend_ms = a->rows->system.time_ms;
     if (h.store != 0 && store != h.store && c->old_host[0] == '\0') {
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }
@@ -141,7 +140,11 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
         return a->rows->failed;
     }
     if (store != 0 && store == owner.home.store && c->generation == owner.home.generation) {
-        return OK; /* said twice */
+        if (owner.home.mend != MEND_NONE && c->mend_ms == owner.home.mend_ms) {
+            owner.home.mend = MEND_NONE;
+            apply_owner_put(a, user, &owner);
+        }
+        return OK; /* else it was said twice */
     }
     if (store == 0 || store != owner.home.next || c->generation != owner.home.generation + 1) {
         return apply_refuse(a, REFUSAL_HOME_NOT_NEXT);

@@ -19,7 +19,8 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->next = query_store_name(q, row->next);
         h->generation = row->generation;
         h->since_ms = row->since_ms;
-        h->rejoins = row->rejoin_ms != 0 && row->rejoin_ms + REJOIN_MS > q->system.time_ms;
+        h->mend = row->mend;
+        h->mend_ms = row->mend_ms;
     }
     return h;
 }

@@ -174,7 +174,8 @@ struct home {
     uint32_t next;       /* the store that becomes the home when its feed is ready; 0: none */
     uint64_t generation; /* the first home has 1; that of the next home will be one higher */
     uint64_t since_ms;
-    uint64_t rejoin_ms; /* when it was told to take in what only its copy has; 0: never */
+    uint8_t mend;     /* enum mend of proto/states.h */
+    uint64_t mend_ms; /* when it was ordered */
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -190,9 +191,8 @@ struct owner_row {
     struct home home;
     struct bytes site; /* that the user's shard prefers; empty: not told */
 };
-#define OWNER_ROW_BYTES_MAX (76u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (77u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
-#define REJOIN_MS           (24ull * 3600 * 1000)
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */
     STORE_REPORTED, /* a mail store */

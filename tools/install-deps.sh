@@ -19,7 +19,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-compiler libuv1-dev liblz4-1
        liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev)
 TEST=('clang|clang-19|clang-14' 'clang-format|clang-format-19|clang-format-14' strace jq openssl procps
-      iproute2 e2fsprogs systemd groff-base mmdebstrap)
+      iproute2 e2fsprogs systemd groff-base mmdebstrap perl)
 PACKAGE=(build-essential debhelper po-debconf)
 DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd postfix jq openssl procps)
 
@@ -266,7 +266,7 @@ main() {
         test) list=("${BUILD[@]}" "${TEST[@]}") ;;
         demo) list=("${BUILD[@]}" "${DEMO[@]}") ;;
         package) list=("${BUILD[@]}" "${PACKAGE[@]}") ;;
-        all) list=("${BUILD[@]}" "${TEST[@]}" "${DEMO[@]}") ;;
+        all) list=("${BUILD[@]}" "${TEST[@]}" "${DEMO[@]}" dovecot-sieve) ;;
         *) die 2 "unknown argument '$what'. Usage: tools/install-deps.sh [build|test|demo|package|all]" ;;
     esac
     [[ -f /etc/debian_version ]] && command -v apt-get >/dev/null ||

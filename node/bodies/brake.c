@@ -464,10 +464,10 @@ static enum status judge_trees(struct brake *b, struct buffer *out)
 
 static enum status on_hello(struct brake *b, const struct dsync_item *item, struct buffer *out)
 {
-    if (b->lends && item->value[ITEM_RECEIVES].data != NULL) {
+    if (b->way != MAIL_TO_COPY && item->value[ITEM_RECEIVES].data != NULL) {
         return end_run(b, BRAKE_BROKEN, "the home wants to write, and should only read");
     }
-    if (b->lends) {
+    if (b->way != MAIL_TO_COPY) {
         return pass(b, item, out);
     }
     if (item->value[ITEM_RECEIVES].data == NULL || item->value[ITEM_KEEPS].data == NULL) {
@@ -505,9 +505,21 @@ static const struct {
     {BRAKE_COMMON, 'S', BRAKE_MAILBOXES, pass},
 };
 
+static bool is_inbox(const struct dsync_item *node)
+{
+    struct bytes name = node->value[ITEM_NAME];
+    return node->value[ITEM_MAILBOX].data != NULL && name.size == 5 &&
+           memcmp(name.data, "INBOX", 5) == 0;
+}
+
 static enum status on_home_item(struct brake *b, const struct dsync_item *item, struct buffer *out)
 {
-    if (item->kind == ITEM_TEXT || item->kind == 'X' || (b->lends && b->phase != BRAKE_HELLO)) {
+    if (b->way == MAIL_LOST && item->kind == 'N') {
+        b->home_inbox = b->home_inbox || is_inbox(item);
+        return OK;
+    }
+    if (item->kind == ITEM_TEXT || item->kind == 'X' ||
+        (b->way != MAIL_TO_COPY && b->phase != BRAKE_HELLO)) {
         return pass(b, item, out);
     }
     enum status status = b->phase == BRAKE_MAILBOXES && b->tail.size > 0 ? judge_trees(b, out) : OK;
@@ -521,10 +533,24 @@ static enum status on_home_item(struct brake *b, const struct dsync_item *item, 
     return status != OK ? status : STATUS_MALFORMED;
 }
 
+/* Sieve scripts are attributes of the INBOX. In a folder of another name they would become plain
+ * METADATA. A text belongs to the item before it. */
+static bool stays_in_copy(struct brake *b, const struct dsync_item *item)
+{
+    b->copy_inbox = b->copy_inbox || (item->kind == 'N' && is_inbox(item));
+    if (item->kind != ITEM_TEXT) {
+        b->drops = item->kind == 'N' || (item->kind == 'A' && b->copy_inbox && !b->home_inbox);
+    }
+    return b->drops;
+}
+
 static enum status on_copy_item(struct brake *b, const struct dsync_item *item, struct buffer *out)
 {
+    if (b->way == MAIL_LOST && stays_in_copy(b, item)) {
+        return OK;
+    }
     enum status status = OK;
-    if (b->lends) {
+    if (b->way != MAIL_TO_COPY) {
         return pass(b, item, out);
     }
     if (item->kind == 'N') {

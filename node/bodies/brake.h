@@ -31,8 +31,8 @@
  * Follows: the copy was the home before, and its last changes of flags were never copied. dsync
  * would keep them there. So each message comes with all of its flags, as if they had just changed.
  *
- * Lends: the run goes the other way, and brings stranded mail home (stranded.h). The brake only
- * looks that it changes nothing here.
+ * A run may go the other way, and bring mail home (mend.h). The brake looks that it changes nothing
+ * here. A lost folder has another name at home while it is filled, so neither side sees the names.
  *
  * Held: some deletions of the user wait for an administrator. New mail and flags pass, deletions do
  * not. After their release, a run with a state would hide them for good. So it ends, and the next
@@ -43,6 +43,7 @@
 #include "base/deletions.h"
 #include "base/identity.h"
 #include "node/bodies/dsync_stream.h"
+#include "proto/states.h"
 
 /* What a mail client deletes between a report and the run. The record will believe it: so few pass
  * in base/deletions.h even when a store has lost too many. */
@@ -106,7 +107,10 @@ struct brake {
     const struct brake_mailbox *known;
     size_t known_n;
     bool held;
-    bool lends, follows; /* the owner sets these after brake_init() */
+    enum mail_way way; /* the owner sets these two after brake_init() */
+    bool follows;
+    bool home_inbox, copy_inbox; /* MAIL_LOST: the folder is the INBOX there */
+    bool drops;                  /* MAIL_LOST: the last item of the copy is left out */
     struct dsync_stream home, copy;
     enum brake_phase phase;
     struct buffer states, home_tree, copy_tree; /* of struct brake_folder, sorted when complete */

@@ -1,5 +1,4 @@
-/* Who is copied next, and the home's side of a run. lane_over() is the one place where a run
- * ends. */
+/* Who is copied next, and what follows from the end of a run. */
 #include "node/bodies/copier.h"
 
 #include <stdio.h>
@@ -9,9 +8,8 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/must.h"
+#include "base/random.h"
 #include "node/loop.h"
-
-static const char *const alpns[] = {ALPN_MAIL, NULL};
 
 static uint64_t now_ms(const struct copier *c)
 {
@@ -47,6 +45,23 @@ void copier_mark(struct copier *c, struct copy_user *u, enum copy_queue why)
     }
 }
 
+/* The user's rest or patience ends. */
+static void wake(struct copier *c, struct copy_user *u)
+{
+    u->not_before_ms = 0;
+    if (u->state == COPY_WAITS) {
+        list_remove(&u->queue);
+        u->state = COPY_IDLE;
+    }
+    copier_mark(c, u, COPY_CHANGED);
+}
+
+void copier_touch(struct copier *c, struct copy_user *u)
+{
+    list_remove(&u->all);
+    list_push_back(&c->touched, &u->all);
+}
+
 static void forget_state(struct copier *c, struct copy_user *u)
 {
     c->states_bytes -= u->dsync.size;
@@ -64,6 +79,7 @@ void copier_forget(struct copier *c, struct copy_user *u)
     u->again = u->missing = u->held = false;
     u->since_ms = u->copied_ms = 0;
     u->failures = 0;
+    mend_follow(&u->mend, NULL);
     forget_state(c, u);
     trouble_clear(c->troubles, TROUBLE_COPY, u->name);
 }
@@ -107,12 +123,6 @@ static uint64_t patience_ms(unsigned failures)
     return ms < COPIER_PATIENCE_MAX_MS ? ms : COPIER_PATIENCE_MAX_MS;
 }
 
-static void enter(struct copier_lane *l, enum lane_state state)
-{
-    l->state = state;
-    l->since_ms = now_ms(l->copier);
-}
-
 static void keep_state(struct copier *c, struct copy_user *u, struct buffer *state)
 {
     forget_state(c, u);
@@ -142,8 +152,7 @@ static void user_copied(struct copier *c, struct copy_user *u, uint64_t took_ms,
     u->copied_ms = now_ms(c);
     if (u->held != held) {
         u->held = held;
-        list_remove(&u->all);
-        list_push_back(held ? &c->held : &c->all, &u->all);
+        copier_touch(c, u); /* the check puts it on the right list */
     }
     if (end == MAIL_END_DIVERGED) {
         forget_state(c, u); /* it would hide the deletions that were left out */
@@ -174,227 +183,99 @@ static void user_failed(struct copier *c, struct copy_user *u, enum mail_end end
     wait_until(c, u, now_ms(c) + patience_ms(u->failures));
 }
 
-/* ---- stranded mail ---- */
+/* ---- mending ---- */
 
-#define REJOIN_REST_MS 1000u /* then the record knows what has come home */
+static void on_confirmed(struct client_request *r)
+{
+    struct copier_lane *l = r->arg;
+    if (list_linked(&l->confirmed->all)) {
+        copier_touch(l->copier, l->confirmed); /* the record says whether it counts */
+    }
+    l->confirmed = NULL;
+}
 
-/* It is in its mailbox, or `why` says what failed. */
-static void keep_over(struct copier_lane *l, const char *why)
+/* If this fails, a later check finds the order still there, and the last step is repeated. */
+static void confirm_mend(struct copier_lane *l, struct copy_user *u)
+{
+    Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
+    m.user = (char *)(uintptr_t)u->name;
+    m.store = (char *)l->copier->config->store;
+    m.generation = u->mend.generation;
+    m.mend_ms = u->mend.ordered_ms;
+    log_info("event=copy.mended user=%s kind=%s", u->name, words_mend(u->mend.kind));
+    if (l->confirmed == NULL) {
+        l->confirm = (struct client_request){.done = on_confirmed, .arg = l};
+        l->confirmed = user_record_confirm(l->copier->uplink, &m, &l->confirm) == OK ? u : NULL;
+    }
+}
+
+/* A run of a mend has succeeded. */
+static void user_mended(struct copier_lane *l, struct copy_user *u)
 {
     struct copier *c = l->copier;
-    struct copy_user *u = l->user;
-    l->user = NULL;
-    enter(l, l->connected ? LANE_READY : LANE_CLOSED);
-    u->state = COPY_IDLE;
+    const struct run *r = &l->runner.run;
+    bool same_order = u->mend.kind == r->mend.kind && u->mend.ordered_ms == r->mend.ordered_ms;
     forget_state(c, u);
-    if (why[0] != '\0') {
-        user_failed(c, u, MAIL_END_FAILED, why);
+    if (same_order && r->mend.step == MEND_TIDY) {
+        u->missing = false;
+        user_copied(c, u, 0, r->end == MAIL_END_DIVERGED ? MAIL_END_DONE : r->end);
+        confirm_mend(l, u);
         return;
     }
-    if (l->whole) {
-        u->last_whole = l->mailbox;
-        log_info("event=copy.rejoined user=%s folder=\"%s\"", u->name, l->mailbox_name);
-    } else {
-        log_info("event=copy.rejoined user=%s mailbox=\"%s\" messages=%u", u->name, l->mailbox_name,
-                 l->stranded.n);
+    if (same_order) {
+        u->mend.step = r->reached.step;
+        u->mend.after = r->reached.after;
     }
-    c->suspect(c, u);
-    user_copied(c, u, REJOIN_REST_MS / COPIER_REST, MAIL_END_AGAIN);
+    if (r->way != MAIL_TO_COPY) {
+        log_info("event=copy.at_home user=%s mailbox=\"%s\" messages=%llu", u->name,
+                 r->mailbox.name,
+                 (unsigned long long)(r->way == MAIL_STRANDED ? l->runner.stranded.n
+                                                              : r->mailbox.messages));
+        c->suspect(c, u);
+    }
+    u->failures = 0;
+    wait_until(c, u, now_ms(c) + (r->way == MAIL_LOST ? 0 : COPIER_REPORT_MS));
 }
 
-static void on_stranded(struct stranded *x, enum status status)
+/* ---- lanes ---- */
+
+static void remove_probe(struct copier_lane *l)
 {
-    struct copier_lane *l = x->arg;
-    status = status != OK ? status
-                          : dsync_start_keep(&l->relay.dsync, l->user->name, (char *)x->uids.data,
-                                             l->mailbox_name);
-    if (status != OK) {
-        keep_over(l, status_text(status));
+    if (!uuid_zero(&l->runner.run.probe) && l->copier->errand.phase == DSYNC_IDLE) {
+        l->runner.run.probe = (struct uuid){0};
+        (void)dsync_start(&l->copier->errand, DSYNC_PROBE, l->user->name, NULL, NULL);
     }
 }
 
-/* ---- the end of a run on both sides ---- */
-
-/* Dovecot at home and the gate have both ended. */
-static void lane_over(struct copier_lane *l)
+static void on_agreed(struct runner *runner)
 {
+    struct copier_lane *l = container_of(runner, struct copier_lane, runner);
+    l->user->again |= !l->copier->apart && l->user->mend.kind != MEND_NONE; /* not with a probe */
+    l->copier->apart = true;
+    remove_probe(l);
+    l->copier->name_here(l->copier, runner->run.mailbox.name);
+}
+
+static void on_over(struct runner *runner)
+{
+    struct copier_lane *l = container_of(runner, struct copier_lane, runner);
     struct copier *c = l->copier;
     struct copy_user *u = l->user;
-    const struct dsync *d = &l->relay.dsync;
-    bool ran = l->state != LANE_ASKS;
-    bool pulled = l->pulls && l->end < MAIL_END_FAILED && d->end == DSYNC_OK;
-    if (pulled && l->whole) {
-        keep_over(l, "");
-        return;
-    }
-    if (pulled) {
-        enter(l, LANE_KEEPS);
-        l->stranded.user = u->name;
-        stranded_find(&l->stranded, &l->mailbox, c->config->store, true);
-        return;
-    }
+    const struct run *r = &runner->run;
+    remove_probe(l);
     l->user = NULL;
-    enter(l, l->connected ? LANE_READY : LANE_CLOSED);
     u->state = COPY_IDLE;
     c->runs_total++;
-    if (l->end == MAIL_END_NOT_HOME) {
+    if (r->end == MAIL_END_NOT_HOME) {
         copier_forget(c, u); /* its home copies it */
-    } else if (l->end < MAIL_END_FAILED && ran && d->end == DSYNC_OK) {
-        keep_state(c, u, &l->relay.dsync.state);
-        user_copied(c, u, now_ms(c) - l->started_ms, l->end);
+    } else if (r->end >= MAIL_END_FAILED) {
+        user_failed(c, u, r->end, r->why);
+    } else if (r->reached.kind != MEND_NONE) {
+        user_mended(l, u);
     } else {
-        user_failed(c, u, l->end < MAIL_END_FAILED ? MAIL_END_FAILED : l->end,
-                    l->why[0] != '\0' ? l->why : d->why);
+        keep_state(c, u, &runner->relay.dsync.state);
+        user_copied(c, u, now_ms(c) - r->started_ms, r->end);
     }
-}
-
-/* The gate has ended the run, or there is no gate any more. */
-static void gate_ended(struct copier_lane *l, enum mail_end end, const char *why)
-{
-    l->end = end;
-    snprintf(l->why, sizeof(l->why), "%s", why);
-    if (l->state == LANE_OPENS || l->state == LANE_RUNS) {
-        enter(l, LANE_STOPS);
-        if (end < MAIL_END_FAILED) {
-            dsync_finish(&l->relay.dsync); /* the Dovecot of the copy has closed first */
-        } else {
-            dsync_cancel(&l->relay.dsync);
-        }
-    } else if (l->state == LANE_ASKS || l->state == LANE_ENDS) {
-        lane_over(l);
-    }
-}
-
-/* ---- dsync ---- */
-
-static struct copier_lane *lane_of(struct dsync *d)
-{
-    return container_of(d, struct copier_lane, relay.dsync);
-}
-
-static void on_opened(struct dsync *d)
-{
-    struct copier_lane *l = lane_of(d);
-    if (l->state == LANE_OPENS) {
-        enter(l, LANE_RUNS);
-        connection_resume(&l->relay.connection);
-    }
-}
-
-static void on_data(struct dsync *d, const uint8_t *data, size_t size)
-{
-    if (lane_of(d)->state == LANE_RUNS) {
-        relay_send(&lane_of(d)->relay, (struct bytes){data, size});
-    }
-}
-
-static void on_dsync_drained(struct dsync *d)
-{
-    relay_dsync_drained(&lane_of(d)->relay);
-}
-
-static void on_dsync_ended(struct dsync *d)
-{
-    struct copier_lane *l = lane_of(d);
-    if (l->state == LANE_KEEPS) {
-        keep_over(l, d->end == DSYNC_OK ? "" : d->why);
-        return;
-    }
-    if (l->state == LANE_STOPS) {
-        lane_over(l);
-        return;
-    }
-    enter(l, LANE_ENDS);
-    relay_end(&l->relay, d->end == DSYNC_OK ? MAIL_END_DONE : MAIL_END_FAILED, d->why);
-    connection_resume(&l->relay.connection);
-}
-
-/* ---- the gate ---- */
-
-static void begin_dsync(struct copier_lane *l)
-{
-    const struct buffer *state = &l->user->dsync;
-    enum status s =
-        l->pulls ? dsync_start_pull(&l->relay.dsync, l->user->name, l->whole ? &l->mailbox : NULL)
-                 : dsync_start_home(&l->relay.dsync, l->user->name,
-                                    (struct bytes){state->data, state->size});
-    if (s == OK) {
-        enter(l, LANE_OPENS);
-    } else {
-        relay_end(&l->relay, MAIL_END_FAILED, status_text(s));
-        snprintf(l->relay.dsync.why, sizeof(l->relay.dsync.why), "%s", status_text(s));
-        l->relay.dsync.end = DSYNC_FAILED;
-        enter(l, LANE_ENDS);
-    }
-}
-
-static enum status take_begin(struct copier_lane *l, struct bytes header)
-{
-    Mq__MailBegin *m = mq__mail_begin__unpack(NULL, header.size, header.data);
-    if (m == NULL || strlen(m->name) > DSYNC_MAILBOX_MAX) {
-        mq__mail_begin__free_unpacked(m, NULL);
-        return STATUS_MALFORMED;
-    }
-    l->relay.dsync.rejoined = m->rejoined;
-    l->pulls = m->mailbox.len == sizeof(l->mailbox.bytes);
-    l->whole = m->whole;
-    if (l->pulls) {
-        memcpy(l->mailbox.bytes, m->mailbox.data, m->mailbox.len);
-        snprintf(l->mailbox_name, sizeof(l->mailbox_name), "%s", m->name);
-        l->copier->name_here(l->copier, l->mailbox_name);
-    }
-    mq__mail_begin__free_unpacked(m, NULL);
-    begin_dsync(l);
-    return OK;
-}
-
-static enum status take_end(struct copier_lane *l, struct bytes header)
-{
-    Mq__MailEnd *m = mq__mail_end__unpack(NULL, header.size, header.data);
-    if (m == NULL) {
-        return STATUS_MALFORMED;
-    }
-    gate_ended(l, m->end < MAIL_ENDS ? (enum mail_end)m->end : MAIL_END_FAILED, m->text);
-    mq__mail_end__free_unpacked(m, NULL);
-    return OK;
-}
-
-static enum status on_frame(struct connection *connection, const struct frame *f)
-{
-    struct copier_lane *l = container_of(relay_of(connection), struct copier_lane, relay);
-    if (f->kind == FRAME_MAIL_DATA) {
-        return l->state == LANE_OPENS  ? STATUS_BUSY
-               : l->state == LANE_RUNS ? relay_take(&l->relay, f->payload)
-                                       : OK;
-    }
-    if (f->kind == FRAME_MAIL_BEGIN && l->state == LANE_ASKS) {
-        return take_begin(l, f->header);
-    }
-    return f->kind == FRAME_MAIL_END && l->user != NULL ? take_end(l, f->header) : STATUS_MALFORMED;
-}
-
-static void on_ready(struct connection *connection)
-{
-    struct copier_lane *l = container_of(relay_of(connection), struct copier_lane, relay);
-    struct copier *c = l->copier;
-    const struct tls_identity *peer = tls_peer(connection->tls);
-    if (strcmp(peer->store, c->config->copy_store) != 0) {
-        connection_close(connection, STATUS_WRONG_NODE,
-                         "%s serves store %s, and [copy] to names store %s", peer->name,
-                         peer->store, c->config->copy_store);
-        return;
-    }
-    connection_set_established(connection, 0);
-    lookup_answered(&c->lookup, &connection->tcp);
-    c->tried = 0;
-    c->unreachable[0] = '\0';
-    trouble_clear(c->troubles, TROUBLE_COPY_FEED, "");
-    enter(l, LANE_READY);
-}
-
-static void on_drained(struct connection *connection)
-{
-    relay_connection_drained(relay_of(connection));
 }
 
 /* No gate can be reached: that is said once, and not for each user. */
@@ -410,27 +291,6 @@ static void say_unreachable(struct copier *c, const char *why)
         c->troubles, TROUBLE_COPY_FEED, "", clock_wall_ms(&clock_system),
         &(struct trouble_facts){.names = {c->config->copy_store, c->config->copy_address}});
 }
-
-static void dialled_in_vain(struct copier *c, const char *why);
-
-static void on_closed(struct connection *connection, enum status why, const char *text)
-{
-    struct copier_lane *l = container_of(relay_of(connection), struct copier_lane, relay);
-    struct copier *c = l->copier;
-    (void)why;
-    l->connected = false;
-    if (l->state == LANE_CONNECTS && !c->stopping) {
-        dialled_in_vain(c, text);
-    }
-    if (l->user != NULL) {
-        gate_ended(l, MAIL_END_LOST, text);
-    } else {
-        enter(l, LANE_CLOSED);
-    }
-}
-
-static const struct connection_ops ops = {
-    .ready = on_ready, .frame = on_frame, .drained = on_drained, .closed = on_closed};
 
 static void on_found(struct lookup *l, const char *problem)
 {
@@ -448,20 +308,23 @@ static void dial(struct copier_lane *l)
     }
     const struct sockaddr *address =
         addresses_next(&c->lookup.addresses, c->tried, HANDSHAKE_MS_MAX, &wait_ms);
-    if (address != NULL &&
-        connection_init_tcp(&l->relay.connection, c->loop, &ops, RELAY_OUT_BYTES_MAX) == OK) {
-        l->connected = true;
-        enter(l, LANE_CONNECTS);
-        connection_dial(&l->relay.connection, address, *c->tls, alpns);
+    if (address != NULL) {
+        runner_dial(&l->runner, address, *c->tls);
     }
 }
 
 /* The next address has its turn at once. After the last one there is a pause. */
-static void dialled_in_vain(struct copier *c, const char *why)
+static void on_dialled(struct runner *runner, const char *why)
 {
+    struct copier *c = container_of(runner, struct copier_lane, runner)->copier;
     uint64_t wait_ms;
-    c->tried++;
-    if (addresses_next(&c->lookup.addresses, c->tried, 0, &wait_ms) == NULL) {
+    if (why == NULL) {
+        lookup_answered(&c->lookup, &runner->relay.connection.tcp);
+        c->tried = 0;
+        c->unreachable[0] = '\0';
+        trouble_clear(c->troubles, TROUBLE_COPY_FEED, "");
+    } else if (!c->stopping &&
+               addresses_next(&c->lookup.addresses, ++c->tried, 0, &wait_ms) == NULL) {
         c->tried = 0;
         say_unreachable(c, why);
     }
@@ -474,42 +337,53 @@ static void level_modseq(struct copier *c, const Mq__Mailbox *m, const Mq__Store
 {
     const Mq__StoreCursor *there = user_record_store(m, c->config->copy_store);
     char name[DSYNC_MAILBOX_MAX + 1];
-    if (c->checked == NULL || here == NULL || there == NULL || c->raise.phase != DSYNC_IDLE ||
+    if (!c->settled || here == NULL || there == NULL || c->errand.phase != DSYNC_IDLE ||
         there->modseq <= here->modseq + COPIER_MODSEQ_GAP) {
         return;
     }
     snprintf(name, sizeof(name), "%s", m->name);
     c->name_here(c, name);
-    if (dsync_start_raise(&c->raise, c->checked->name, name, here->uidnext, there->modseq) == OK) {
+    if (dsync_start_raise(&c->errand, c->checked->name, name, here->uidnext, there->modseq) == OK) {
         forget_state(c, c->checked); /* it has the old number */
     }
-}
-
-static void on_raised(struct dsync *d)
-{
-    (void)d; /* if it failed, the next check finds the same */
 }
 
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct copier *c = r->arg;
+    struct copy_user *u = c->checked;
+    if (u != NULL && result->home != NULL && strcmp(result->home->store, c->config->store) != 0) {
+        copier_forget(c, u);
+    }
+    if (c->checked == NULL) {
+        return false;
+    }
+    bool restored = u->mend.kind == MEND_RESTORE;
+    if (mend_follow(&u->mend, result->home)) {
+        if (restored) {
+            c->restored(c, u);
+        }
+        wake(c, u);
+    }
+    c->settled = u->state == COPY_IDLE && u->copied_ms != 0 &&
+                 (u->held || now_ms(c) >= u->copied_ms + COPIER_SETTLE_MS);
     for (size_t i = 0; i < result->n_mailboxes; i++) {
         const Mq__StoreCursor *here = user_record_store(result->mailboxes[i], c->config->store);
         level_modseq(c, result->mailboxes[i], here);
         c->only_here += here != NULL ? here->sole_messages : 0;
         c->held_messages += result->mailboxes[i]->held_messages;
     }
-    return c->checked != NULL;
+    return c->settled;
 }
 
 static void on_record(struct user_record *r, enum status status)
 {
     struct copier *c = r->arg;
     struct copy_user *u = c->checked;
-    if (u == NULL || status != OK || u->state != COPY_IDLE) {
+    if (u == NULL || status != OK || !c->settled || u->state != COPY_IDLE) {
         return;
     }
-    if (u->held && c->held_messages == 0) {
+    if (u->held ? c->held_messages == 0 : u->mend.kind != MEND_NONE) {
         forget_state(c, u);
         copier_mark(c, u, COPY_CHANGED);
         return;
@@ -517,6 +391,9 @@ static void on_record(struct user_record *r, enum status status)
     if (c->only_here == 0) {
         u->missing = false;
         trouble_clear(c->troubles, TROUBLE_COPY, u->name);
+        return;
+    }
+    if (now_ms(c) < u->copied_ms + COPIER_SETTLE_MS) {
         return;
     }
     if (u->missing) {
@@ -531,7 +408,9 @@ static void on_record(struct user_record *r, enum status status)
 static struct copy_user *next_to_check(struct copier *c)
 {
     struct list *from = &c->all, *n;
-    if (now_ms(c) >= c->held_after_ms && !list_empty(&c->held)) {
+    if (!list_empty(&c->touched)) {
+        from = &c->touched;
+    } else if (now_ms(c) >= c->held_after_ms && !list_empty(&c->held)) {
         from = &c->held;
         c->held_after_ms = now_ms(c) + COPIER_HELD_MS;
     } else if (now_ms(c) < c->check_after_ms) {
@@ -539,17 +418,14 @@ static struct copy_user *next_to_check(struct copier *c)
     }
     c->check_after_ms = now_ms(c) + COPIER_CHECK_MS;
     n = list_pop(from);
-    if (n != NULL) {
-        list_push_back(from, n);
-    }
     return n == NULL ? NULL : container_of(n, struct copy_user, all);
 }
 
 static void check_next(struct copier *c)
 {
     struct copy_user *u = c->check.asking ? NULL : next_to_check(c);
-    bool settled = u != NULL && (u->held || now_ms(c) >= u->copied_ms + COPIER_SETTLE_MS);
-    if (settled && u->state == COPY_IDLE) {
+    if (u != NULL) {
+        list_push_back(u->held ? &c->held : &c->all, &u->all);
         c->checked = u;
         c->only_here = c->held_messages = 0;
         c->check.user = u->name;
@@ -561,31 +437,27 @@ static void check_next(struct copier *c)
 
 static void begin_run(struct copier_lane *l, struct copy_user *u)
 {
+    struct run run = {.user = u->name, .state = &u->dsync, .mend = u->mend};
+    if (!l->copier->apart) {
+        struct random r;
+        random_init_system(&r);
+        random_fill(&r, &run.probe, sizeof(run.probe));
+    }
     l->user = u;
-    l->end = MAIL_END_DONE;
-    l->why[0] = '\0';
-    l->started_ms = now_ms(l->copier);
-    l->pulls = false;
     u->state = COPY_RUNS;
     u->again = false;
-    enter(l, LANE_ASKS);
-    Mq__MailBegin m = MQ__MAIL_BEGIN__INIT;
-    m.user = (char *)(uintptr_t)u->name;
-    if (!uuid_zero(&u->last_whole)) {
-        m.mailbox = (ProtobufCBinaryData){sizeof(u->last_whole.bytes), u->last_whole.bytes};
-    }
-    relay_begin(&l->relay, &m);
-    memset(&u->last_whole, 0, sizeof(u->last_whole));
+    runner_start(&l->runner, &run);
 }
 
-static bool waits_for_gate(const struct copier_lane *l)
+/* Until the two stores are known to be apart, there is one run at a time. */
+static bool may_run(const struct copier *c, unsigned lane)
 {
-    return l->state == LANE_ASKS || l->state == LANE_ENDS;
+    return c->config->names.separator != '\0' &&
+           (c->apart || (lane == 0 && c->errand.phase == DSYNC_IDLE));
 }
 
 void copier_tick(struct copier *c)
 {
-    bool work;
     if (c->lanes_n == 0 || c->stopping) {
         return;
     }
@@ -593,13 +465,12 @@ void copier_tick(struct copier *c)
     check_next(c);
     for (unsigned i = 0; i < c->lanes_n; i++) {
         struct copier_lane *l = &c->lanes[i];
-        work = !list_empty(&c->waiting[COPY_CHANGED]) || !list_empty(&c->waiting[COPY_UNKNOWN]);
-        if (waits_for_gate(l) && now_ms(c) - l->since_ms > COPIER_ANSWER_MS_MAX) {
-            connection_close(&l->relay.connection, STATUS_TIMEOUT,
-                             "the other feed does not answer");
-        } else if (work && l->state == LANE_READY) {
+        bool work =
+            !list_empty(&c->waiting[COPY_CHANGED]) || !list_empty(&c->waiting[COPY_UNKNOWN]);
+        runner_tick(&l->runner);
+        if (work && l->runner.state == RUNNER_READY && may_run(c, i)) {
             begin_run(l, next_user(c));
-        } else if (work && l->state == LANE_CLOSED && now_ms(c) >= c->dial_after_ms) {
+        } else if (work && l->runner.state == RUNNER_CLOSED && now_ms(c) >= c->dial_after_ms) {
             dial(l);
         }
     }
@@ -609,6 +480,8 @@ void copier_tick(struct copier *c)
 
 enum status copier_start(struct copier *c)
 {
+    static const struct runner_ops ops = {
+        .dialled = on_dialled, .agreed = on_agreed, .over = on_over};
     must(lookup_init(&c->lookup, c->config->copy_address, on_found) == OK);
     for (int i = 0; i < COPY_QUEUES; i++) {
         list_init(&c->waiting[i]);
@@ -616,6 +489,7 @@ enum status copier_start(struct copier *c)
     list_init(&c->resting);
     list_init(&c->all);
     list_init(&c->held);
+    list_init(&c->touched);
     c->check.uplink = c->uplink;
     c->check.page = on_page;
     c->check.done = on_record;
@@ -624,29 +498,13 @@ enum status copier_start(struct copier *c)
     if (c->lanes == NULL) {
         return STATUS_NO_MEMORY;
     }
-    c->raise.ended = on_raised;
-    dsync_init(&c->raise, &c->loop->uv, c->config);
+    c->errand.ended = dsync_ignore;
+    dsync_init(&c->errand, &c->loop->uv, c->config);
     for (; c->lanes_n < c->config->copy_runs_max; c->lanes_n++) {
-        struct copier_lane *l = &c->lanes[c->lanes_n];
-        struct dsync *d = &l->relay.dsync;
-        l->copier = c;
-        d->opened = on_opened;
-        d->data = on_data;
-        d->drained = on_dsync_drained;
-        d->ended = on_dsync_ended;
-        dsync_init(d, &c->loop->uv, c->config);
-        l->stranded = (struct stranded){.loop = &c->loop->uv,
-                                        .config = c->config,
-                                        .uplink = c->uplink,
-                                        .done = on_stranded,
-                                        .arg = l};
+        c->lanes[c->lanes_n].copier = c;
+        runner_init(&c->lanes[c->lanes_n].runner, c->loop, c->config, c->uplink, &ops);
     }
     return OK;
-}
-
-static void on_dsync_closed(struct dsync *d)
-{
-    (void)d;
 }
 
 void copier_stop(struct copier *c)
@@ -654,15 +512,10 @@ void copier_stop(struct copier *c)
     c->stopping = true;
     lookup_forget(&c->lookup);
     if (c->lanes_n > 0) {
-        dsync_close(&c->raise, on_dsync_closed);
+        dsync_close(&c->errand, dsync_ignore);
     }
     for (unsigned i = 0; i < c->lanes_n; i++) {
-        struct copier_lane *l = &c->lanes[i];
-        if (l->connected) {
-            connection_close(&l->relay.connection, STATUS_CLOSED, "stopping");
-        }
-        dsync_close(&l->relay.dsync, on_dsync_closed);
-        stranded_cancel(&l->stranded);
+        runner_close(&c->lanes[i].runner);
     }
 }
 
@@ -670,7 +523,7 @@ void copier_deinit(struct copier *c)
 {
     user_record_deinit(&c->check);
     for (unsigned i = 0; i < c->lanes_n; i++) {
-        stranded_deinit(&c->lanes[i].stranded);
+        runner_deinit(&c->lanes[i].runner);
     }
     free(c->lanes);
 }

@@ -2,9 +2,7 @@
  * handle; one in each feed whose configuration has `[copy] to`.
  *
  *   copier_mark   the feed has reported changes of a user -> the user waits
- *   a lane        one connection to the other feed, with one end of dsync (relay.h). It takes the
- *                 next user, and makes one run:
- *                   BEGIN -> the gate of the other feed agrees -> `sync -1` -> END from both sides
+ *   a lane        takes the next user, and makes one run (runner.h)
  *
  * A run brings everything that the copy lacks. So changes during a run lead to one more run, and no
  * change is ever queued by itself. Each user has one run at a time, and rests after it for
@@ -24,16 +22,17 @@
  * A first copy leaves HIGHESTMODSEQ of the copy above that of the home. Once Dovecot has rotated
  * the log of the copy's mailbox, each run with a state would fail. So the copier raises the home's.
  *
- * When a store comes back that was the home before, it may have mail that this one lacks. If an
- * administrator wants it, a run goes the other way, and brings it here (stranded.h).
+ * The same check finds that an administrator wants a user mended (mend.h).
+ *
+ * Two hosts may have mounted the same storage. So the first run makes an empty folder at home. If
+ * the copy sees it, nothing is copied, and `status` says why.
  *
  * While deletions of a user are held, runs leave them out. When an administrator has released them,
  * the copier finds that in the record, and one run without a state repeats them. */
 #ifndef MQ_NODE_BODIES_COPIER_H
 #define MQ_NODE_BODIES_COPIER_H
 
-#include "node/bodies/relay.h"
-#include "node/bodies/stranded.h"
+#include "node/bodies/runner.h"
 #include "node/bodies/user_record.h"
 #include "node/local/feed_config.h"
 #include "node/local/trouble.h"
@@ -43,7 +42,7 @@
 #define COPIER_REST_MAX_MS      10000u
 #define COPIER_PATIENCE_MIN_MS  1000u
 #define COPIER_PATIENCE_MAX_MS  300000u
-#define COPIER_ANSWER_MS_MAX    30000u /* for a gate to let a run begin, or to confirm its end */
+#define COPIER_REPORT_MS        1500u  /* between two runs of a mend, for the record to catch up */
 #define COPIER_CHECK_MS         200u   /* from one look at the record to the next */
 #define COPIER_HELD_MS          2000u  /* the same for users with held deletions */
 #define COPIER_SETTLE_MS        30000u /* after a run, for the copy to report what it got */
@@ -67,40 +66,17 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     uint64_t copied_ms;     /* the end of the last good run; 0: none yet */
     bool missing;           /* after it the record still had mail that is only here */
     bool held;              /* the last run left out deletions */
-    struct list all;        /* copier->all, or copier->held */
+    struct list all;        /* copier->all, ->held or ->touched */
     struct buffer dsync;    /* the state of the last run */
-    struct uuid last_whole; /* the folder that the last run brought from the copy; 0: none */
+    struct mend_progress mend;
 };
-
-enum lane_state {
-    LANE_CLOSED,
-    LANE_CONNECTS,
-    LANE_READY,
-    LANE_ASKS,  /* the gate */
-    LANE_OPENS, /* dsync */
-    LANE_RUNS,  /* dsync does */
-    LANE_ENDS,  /* dsync has ended; the gate has not confirmed it yet */
-    LANE_STOPS, /* the gate, or the connection, has ended; dsync has not yet */
-    LANE_KEEPS  /* stranded mail is here, and goes to its mailbox */
-};
-
-struct copier;
 
 struct copier_lane {
-    struct relay relay;
+    struct runner runner;
     struct copier *copier;
-    enum lane_state state;
-    bool connected;
-    struct copy_user *user;
-    enum mail_end end; /* of the run, as the gate has it */
-    char why[RELAY_TEXT_MAX + 1];
-    uint64_t since_ms; /* of the state */
-    uint64_t started_ms;
-    bool pulls; /* stranded mail of this mailbox: */
-    bool whole; /* all of it, because it never was here */
-    struct uuid mailbox;
-    char mailbox_name[DSYNC_MAILBOX_MAX + 1];
-    struct stranded stranded;
+    struct copy_user *user;      /* of the run; NULL: there is none */
+    struct copy_user *confirmed; /* whose mend `confirm` ends; NULL: it is not under way */
+    struct client_request confirm;
 };
 
 struct copier {
@@ -112,17 +88,22 @@ struct copier {
     struct uplink *uplink;
     /* The gate says that the home has lost mail which the record does not know: look again. */
     void (*suspect)(struct copier *c, struct copy_user *u);
+    /* The order to restore the user has ended. */
+    void (*restored)(struct copier *c, struct copy_user *u);
     /* Makes of the record's name of a mailbox that of this host's Dovecot, in place. */
     void (*name_here)(struct copier *c, char *name);
     void *arg;
     struct lookup lookup;
     struct list all;           /* every user that was ever marked, the next to be checked first */
     struct list held;          /* those of them with held deletions */
+    struct list touched;       /* those to be checked at once */
     struct user_record check;  /* of `checked` */
     struct copy_user *checked; /* NULL: forgotten meanwhile */
     uint64_t check_after_ms, held_after_ms;
     uint64_t only_here, held_messages; /* of `checked`, as far as the record is read */
-    struct dsync raise;                /* HIGHESTMODSEQ of one of its mailboxes */
+    bool settled;                      /* its copy has had the time to report the last run */
+    struct dsync errand;               /* for commands that are no runs */
+    bool apart;                        /* the two stores are not one storage */
     struct copier_lane *lanes;
     unsigned lanes_n;
     struct list waiting[COPY_QUEUES], resting; /* resting: until not_before_ms */
@@ -137,6 +118,8 @@ struct copier {
 /* NO_MEMORY: nothing is open. */
 enum status copier_start(struct copier *c);
 void copier_mark(struct copier *c, struct copy_user *u, enum copy_queue why);
+/* An administrator may have ordered something for this user. */
+void copier_touch(struct copier *c, struct copy_user *u);
 /* The user is gone from this host, or is at home elsewhere. */
 void copier_forget(struct copier *c, struct copy_user *u);
 /* To be called often: begins what may begin, ends what takes too long. */

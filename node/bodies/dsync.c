@@ -84,7 +84,8 @@ static void on_deadline(uv_timer_t *t)
 /* Somebody has said something. The time in which the owner does not listen does not count. */
 static void touch(struct dsync *d)
 {
-    uint64_t ms = d->config->pull_deadline_ms;
+    bool moves = !streams(d) && (d->task == DSYNC_RESTORE || d->task >= DSYNC_LEND);
+    uint64_t ms = moves ? DSYNC_MOVE_MS : d->config->pull_deadline_ms;
     if (streams(d) && d->paused) {
         uv_timer_stop(&d->timer);
     } else if (!d->canceled) {
@@ -238,7 +239,7 @@ static void open_stream(struct dsync *d, int fd, size_t size)
         fail(d, uv_strerror(r));
         return;
     }
-    if (d->home) {
+    if (d->task != DSYNC_COPY) {
         d->phase = DSYNC_AWAITS_BOTH;
     } else {
         await_stream(d);
@@ -314,7 +315,9 @@ static enum status send_order(struct dsync *d, struct dsync_order *order, const 
         return STATUS_INVALID;
     }
     memcpy(order->user, user, strlen(user));
-    order->rejoined = d->rejoined;
+    order->names = d->config->names;
+    order->tidy = d->tidy;
+    d->tidy = TIDY_NOTHING;
     if (d->worker >= 0 && helper_ended(d->worker)) {
         close(d->worker);
         d->worker = -1;
@@ -335,7 +338,7 @@ static enum status start(struct dsync *d, struct dsync_order *order, const char 
     if (d->closed != NULL) {
         return STATUS_CLOSED;
     }
-    d->home = order->task == DSYNC_HOME || order->task == DSYNC_PULL;
+    d->task = order->task;
     enum status s = send_order(d, order, user, text);
     if (s != OK) {
         return s;
@@ -364,43 +367,23 @@ enum status dsync_start_home(struct dsync *d, const char *user, struct bytes sta
     return start(d, &(struct dsync_order){.task = DSYNC_HOME}, user, state);
 }
 
-enum status dsync_start_pull(struct dsync *d, const char *user, const struct uuid *folder)
+enum status dsync_start(struct dsync *d, enum dsync_task task, const char *user,
+                        const struct dsync_mailbox *mailbox, const char *text)
 {
-    struct dsync_order order = {.task = DSYNC_PULL};
-    if (folder != NULL) {
-        order.mailbox = *folder;
+    struct dsync_order order = {.task = task};
+    if (mailbox != NULL) {
+        order.mailbox = *mailbox;
     }
-    return start(d, &order, user, (struct bytes){0});
-}
-
-enum status dsync_start_copy(struct dsync *d, const char *user)
-{
-    return start(d, &(struct dsync_order){.task = DSYNC_COPY}, user, (struct bytes){0});
-}
-
-enum status dsync_start_lend(struct dsync *d, const char *user, const struct uuid *mailbox,
-                             const char *uids)
-{
-    struct dsync_order order = {.task = DSYNC_LEND, .mailbox = *mailbox};
-    return start(d, &order, user, (struct bytes){(const uint8_t *)uids, strlen(uids)});
-}
-
-enum status dsync_start_keep(struct dsync *d, const char *user, const char *uids,
-                             const char *mailbox)
-{
-    char text[DSYNC_UIDS_MAX + DSYNC_MAILBOX_MAX + 2];
-    int n = snprintf(text, sizeof(text), "%s %s", uids, mailbox);
-    struct dsync_order order = {.task = DSYNC_KEEP};
-    return (size_t)n >= sizeof(text)
-               ? STATUS_TOO_BIG
-               : start(d, &order, user, (struct bytes){(uint8_t *)text, (size_t)n});
+    return start(d, &order, user,
+                 (struct bytes){(const uint8_t *)text, text != NULL ? strlen(text) : 0});
 }
 
 enum status dsync_start_raise(struct dsync *d, const char *user, const char *mailbox,
                               uint32_t uidnext, uint64_t modseq)
 {
-    struct dsync_order order = {.task = DSYNC_RAISE, .uidnext = uidnext, .modseq = modseq};
-    return start(d, &order, user, (struct bytes){(const uint8_t *)mailbox, strlen(mailbox)});
+    struct dsync_mailbox m = {.uidnext = uidnext, .modseq = modseq};
+    size_t n = (size_t)snprintf(m.name, sizeof(m.name), "%s", mailbox);
+    return n >= sizeof(m.name) ? STATUS_TOO_BIG : dsync_start(d, DSYNC_RAISE, user, &m, NULL);
 }
 
 void dsync_init(struct dsync *d, uv_loop_t *loop, const struct feed_config *config)
@@ -415,6 +398,11 @@ void dsync_init(struct dsync *d, uv_loop_t *loop, const struct feed_config *conf
     buffer_init(&d->flight, 0);
     uv_timer_init(loop, &d->timer);
     d->timer.data = d->write.data = d;
+}
+
+void dsync_ignore(struct dsync *d)
+{
+    (void)d;
 }
 
 void dsync_close(struct dsync *d, void (*closed)(struct dsync *d))

@@ -1,7 +1,7 @@
 /* One end of a run of dsync, at this host's Dovecot. The owner joins it with the other end. A
  * handle that serves one run after the other.
  *
- *   dsync_init -> dsync_start_home or dsync_start_copy -> opened() -> data() for what Dovecot
+ *   dsync_init -> dsync_start -> opened() -> data() for what Dovecot
  *   says, dsync_write() for what the other end says -> ended() once for each start
  *
  * The start returns a failure and never calls back, or OK. Without opened(), ended() says why. A
@@ -19,11 +19,11 @@
 #include <uv.h>
 
 #include "base/buffer.h"
-#include "node/local/dsync_worker.h"
+#include "node/local/dsync_order.h"
 
 #define DSYNC_QUEUE_MAX (1024u * 1024u) /* written, and not yet taken by Dovecot */
 #define DSYNC_CANCEL_MS 10000u
-#define DSYNC_WHY_MAX   1024
+#define DSYNC_MOVE_MS   600000u /* for Dovecot to move the messages of a whole mailbox */
 
 enum dsync_phase { /* what the run waits for */
                    DSYNC_IDLE,
@@ -44,8 +44,7 @@ struct dsync {
     void (*drained)(struct dsync *d);
     void (*ended)(struct dsync *d);
     void *arg;
-    /* For the next run: a REJOIN_MAILBOX (stranded.h) may be left over here. */
-    bool rejoined;
+    enum dsync_tidy tidy; /* for the next start only */
 
     /* For ended(). */
     enum dsync_end end;
@@ -56,7 +55,8 @@ struct dsync {
     const struct feed_config *config;
     enum dsync_phase phase;
     enum dsync_output output;
-    bool home, paused, canceled;
+    enum dsync_task task;
+    bool paused, canceled;
     int worker; /* the socket to it; -1: none */
     unsigned handles;
     uv_poll_t word; /* from the worker */
@@ -71,23 +71,16 @@ struct dsync {
 
 /* config: borrowed until the handle is closed. */
 void dsync_init(struct dsync *d, uv_loop_t *loop, const struct feed_config *config);
-/* This store is the user's home. state: that of the last run, if it ended with DSYNC_OK, or empty.
- * One of more than DSYNC_STATE_MAX bytes is not used. INVALID: no Dovecot has a user of this name.
- * BUSY: the helper has no worker for us now. CLOSED: the helper has ended. */
+/* enum dsync_task says what `mailbox` and `text` mean for each task. Both are borrowed for the
+ * call, and may be NULL. The name of the mailbox is as doveadm prints it. A task that is no run ends
+ * without opened(). INVALID: no Dovecot has a user of this name. BUSY: the helper has no worker for
+ * us now. CLOSED: the helper has ended. */
+enum status dsync_start(struct dsync *d, enum dsync_task task, const char *user,
+                        const struct dsync_mailbox *mailbox, const char *text);
+/* DSYNC_HOME. state: that of the last run, if it ended with DSYNC_OK, or empty. One of more than
+ * DSYNC_STATE_MAX bytes is not used. */
 enum status dsync_start_home(struct dsync *d, const char *user, struct bytes state);
-/* This store is the user's home, and gets this folder of the copy; NULL: REJOIN_MAILBOX. */
-enum status dsync_start_pull(struct dsync *d, const char *user, const struct uuid *folder);
-/* This store has the user's copy. */
-enum status dsync_start_copy(struct dsync *d, const char *user);
-/* No run: copies messages of the mailbox into REJOIN_MAILBOX. uids: as IMAP writes them. */
-enum status dsync_start_lend(struct dsync *d, const char *user, const struct uuid *mailbox,
-                             const char *uids);
-/* No run: moves messages of REJOIN_MAILBOX to the mailbox of this name, and removes the folder.
- * uids: may be empty. */
-enum status dsync_start_keep(struct dsync *d, const char *user, const char *uids,
-                             const char *mailbox);
-/* No run: from now on this store gives new messages of the mailbox at least these numbers. mailbox:
- * as doveadm prints its name. ended() follows without opened(). */
+/* DSYNC_RAISE. */
 enum status dsync_start_raise(struct dsync *d, const char *user, const char *mailbox,
                               uint32_t uidnext, uint64_t modseq);
 /* FULL while DSYNC_QUEUE_MAX bytes wait. One call may bring more, such as a list that the brake has
@@ -106,5 +99,7 @@ void dsync_cancel(struct dsync *d);
 /* Ends a run at once, and ended() still comes before closed(). The memory is the owner's in
  * closed(). */
 void dsync_close(struct dsync *d, void (*closed)(struct dsync *d));
+/* A callback for an owner who has nothing to do. */
+void dsync_ignore(struct dsync *d);
 
 #endif

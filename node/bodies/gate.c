@@ -16,6 +16,7 @@ enum gate_state {
     GATE_READY,
     GATE_ASKS,  /* the cluster for the user's mailboxes */
     GATE_LENDS, /* Dovecot collects stranded mail */
+    GATE_MENDS, /* Dovecot puts messages aside */
     GATE_OPENS, /* Dovecot */
     GATE_RUNS,
     GATE_ENDS /* Dovecot gets no more, and finishes */
@@ -35,16 +36,13 @@ struct gate_session {
     struct brake_mailbox *known;
     size_t known_n;
     struct buffer passed;
-    bool held;     /* deletions of this user wait for an administrator */
-    bool diverged; /* this store has mail that the home never had */
-    bool rejoins;  /* an administrator wants it at home */
-    bool rejoined; /* some of it is there by now: this run makes the copy equal */
-    bool moved;    /* the user had another home before */
-    struct uuid with,
-        after; /* the mailbox with this mail; the last one that turned out to have none */
-    char with_name[DSYNC_MAILBOX_MAX + 1];
-    bool whole;             /* the home never had `with` */
-    struct uuid last_whole; /* that came home */
+    bool diverged;                 /* this store has mail that the home never had */
+    bool moved;                    /* the user had another home before */
+    char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
+    struct uuid probe;
+    struct mend_progress mend;
+    struct mend_scan scan;
+    enum mail_way way;
     struct stranded stranded;
     enum mail_end end;
     char why[RELAY_TEXT_MAX + 1];
@@ -142,13 +140,21 @@ static void on_opened(struct dsync *d)
 {
     struct gate_session *s = session_of(d);
     Mq__MailBegin m = MQ__MAIL_BEGIN__INIT;
+    Mq__MailFolder folder = MQ__MAIL_FOLDER__INIT;
+    Mq__MailMend mend;
+    struct dsync_mailbox *box = &s->scan.mailbox;
+    folder.guid = (ProtobufCBinaryData){sizeof(box->guid), box->guid.bytes};
+    folder.name = box->name;
+    folder.uidvalidity = box->uidvalidity;
+    folder.uidnext = box->uidnext;
+    folder.modseq = box->modseq;
+    folder.messages = box->messages;
+    folder.subscribed = box->subscribed;
+    mend_encode(&s->mend, &mend);
     m.user = s->user;
-    m.rejoined = s->rejoined;
-    if (s->brake.lends) {
-        m.mailbox = (ProtobufCBinaryData){sizeof(s->with.bytes), s->with.bytes};
-        m.name = s->with_name;
-        m.whole = s->whole;
-    }
+    m.mend = &mend;
+    m.way = s->way;
+    m.folder = s->way != MAIL_TO_COPY ? &folder : NULL;
     if (s->state == GATE_OPENS) {
         s->state = GATE_RUNS;
         relay_begin(&s->relay, &m);
@@ -174,25 +180,30 @@ static void on_dsync_drained(struct dsync *d)
     relay_dsync_drained(&session_of(d)->relay);
 }
 
-static void open_dovecot(struct gate_session *s, bool lends);
+static void open_dovecot(struct gate_session *s, enum mail_way way);
+static void ask_record(struct gate_session *s);
 
 static void on_dsync_ended(struct dsync *d)
 {
     struct gate_session *s = session_of(d);
     if (s->state == GATE_LENDS && s->connected && d->end == DSYNC_OK) {
-        open_dovecot(s, true);
+        open_dovecot(s, MAIL_STRANDED);
+    } else if (s->state == GATE_MENDS && s->connected && d->end == DSYNC_OK) {
+        ask_record(s);
     } else if (s->state == GATE_ENDS && s->end != MAIL_END_DONE) {
         session_over(s, s->end, s->why);
     } else if (d->end == DSYNC_NO_USER) {
         session_over(s, MAIL_END_NO_USER, d->why);
+    } else if (d->end == DSYNC_SAME_STORAGE) {
+        session_over(s, MAIL_END_SAME_STORAGE, d->why);
     } else {
         session_over(s,
-                     d->end != DSYNC_OK ? MAIL_END_FAILED
-                     : s->brake.lends   ? MAIL_END_AGAIN
-                     : s->diverged      ? MAIL_END_DIVERGED
-                     : s->held          ? MAIL_END_HELD
-                     : s->brake.renamed ? MAIL_END_AGAIN
-                                        : MAIL_END_DONE,
+                     d->end != DSYNC_OK       ? MAIL_END_FAILED
+                     : s->way != MAIL_TO_COPY ? MAIL_END_DONE
+                     : s->diverged            ? MAIL_END_DIVERGED
+                     : s->brake.held          ? MAIL_END_HELD
+                     : s->brake.renamed       ? MAIL_END_AGAIN
+                                              : MAIL_END_DONE,
                      d->why);
     }
 }
@@ -215,8 +226,7 @@ static bool home_lacks(const Mq__QueryResult *r, const Mq__Mailbox *m, const Mq_
            (never_had || home->missing_ms + GATE_LACKS_MS_MAX < r->applied_ms);
 }
 
-enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
-                         const struct uuid *after, const Mq__Mailbox **out_with)
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy)
 {
     if (r->home == NULL) {
         return MAIL_END_NO_HOME;
@@ -231,10 +241,7 @@ enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char 
         const Mq__StoreCursor *here = user_record_store(m, copy);
         bool held = m->held_messages > 0; /* the home lacks these, rightly */
         bool lacks = at_home != NULL && here != NULL && !held && home_lacks(r, m, at_home);
-        bool behind = m->guid.len == sizeof(after->bytes) &&
-                      memcmp(m->guid.data, after->bytes, sizeof(after->bytes)) > 0;
-        if (behind && (lacks || (here != NULL && here->diverged > 0))) {
-            *out_with = m;
+        if (lacks || (here != NULL && here->diverged > 0)) {
             return MAIL_END_DIVERGED;
         }
     }
@@ -261,70 +268,44 @@ static enum status keep_known(struct gate_session *s, const Mq__QueryResult *r, 
             k->home_messages = at_home->in_progress ? at_home->uidnext : at_home->messages;
             k->home_uidnext = at_home->uidnext;
         }
-        s->held = s->held || m->held_messages > 0;
+        mend_scan_mailbox(&s->scan, &s->mend, m);
     }
     return OK;
 }
 
-/* lends: the home gets REJOIN_MAILBOX, and nothing changes here. */
-static void open_dovecot(struct gate_session *s, bool lends)
+static void open_dovecot(struct gate_session *s, enum mail_way way)
 {
     s->state = GATE_OPENS;
     s->end = MAIL_END_DONE;
+    s->way = way;
     brake_deinit(&s->brake); /* of the last run */
-    brake_init(&s->brake, s->known, s->known_n, s->held || s->diverged);
-    s->brake.lends = lends;
-    s->brake.follows = s->rejoined;
-    s->relay.dsync.rejoined = s->rejoined && !lends;
-    enum status status = dsync_start_copy(&s->relay.dsync, s->user);
+    brake_init(&s->brake, s->known, s->known_n, s->scan.held || s->diverged);
+    s->brake.way = way;
+    s->brake.follows = s->mend.kind != MEND_NONE;
+    enum status status = dsync_start(&s->relay.dsync, DSYNC_COPY, s->user,
+                                     &(struct dsync_mailbox){.guid = s->probe}, NULL);
     if (status != OK) {
         session_over(s, MAIL_END_FAILED, status_text(status));
-    }
-}
-
-static void choose(struct gate_session *s, const Mq__Mailbox *with, bool whole)
-{
-    memcpy(s->with.bytes, with->guid.data, sizeof(s->with.bytes));
-    snprintf(s->with_name, sizeof(s->with_name), "%s", with->name);
-    s->whole = whole;
-}
-
-/* The first folder behind s->last_whole that only this store has. If the home has deleted it, the
- * Dovecot there knows that, and does not take it. */
-static void find_whole(struct gate_session *s, const Mq__QueryResult *r, const char *home)
-{
-    for (size_t i = 0; i < r->n_mailboxes && !s->diverged && !s->whole; i++) {
-        const Mq__Mailbox *m = r->mailboxes[i];
-        const Mq__StoreCursor *here = user_record_store(m, s->gate->config->store);
-        if (here != NULL && here->messages > 0 && user_record_store(m, home) == NULL &&
-            memcmp(m->guid.data, s->last_whole.bytes, sizeof(s->last_whole.bytes)) > 0) {
-            choose(s, m, true);
-        }
     }
 }
 
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct gate_session *s = r->arg;
-    const char *home = s->connected ? tls_peer(s->relay.connection.tls)->store : "";
-    const Mq__Mailbox *with;
-    s->end = gate_judge(result, home, s->gate->config->store, &s->after, &with);
+    s->end = gate_judge(result, s->home, s->gate->config->store);
     if (s->end == MAIL_END_DIVERGED) { /* new mail is copied all the same, and nothing deleted */
-        if (!s->diverged) {
-            choose(s, with, false);
-        }
         s->diverged = true;
         s->end = MAIL_END_DONE;
     }
-    s->rejoins = result->home != NULL && result->home->rejoins;
     s->moved = result->home != NULL && result->home->generation > 1;
-    if (s->rejoins) {
-        find_whole(s, result, home);
+    /* Nothing is mended before the probe has shown that these are not the files of the home. */
+    if (mend_follow(&s->mend, result->home) || !uuid_zero(&s->probe)) {
+        mend_follow(&s->mend, NULL);
     }
     if (s->end != MAIL_END_DONE) {
         snprintf(s->why, sizeof(s->why), "home is %.100s",
                  result->home != NULL ? result->home->store : "none");
-    } else if (keep_known(s, result, home) != OK) {
+    } else if (keep_known(s, result, s->home) != OK) {
         s->end = MAIL_END_FAILED;
         snprintf(s->why, sizeof(s->why), "the user has too many mailboxes");
     }
@@ -334,33 +315,87 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 static void ask_record(struct gate_session *s)
 {
     s->known_n = 0;
-    s->held = s->diverged = s->whole = false;
+    s->diverged = false;
+    s->scan = (struct mend_scan){.home = s->home, .copy = s->gate->config->store};
     s->state = GATE_ASKS;
     user_record_ask(&s->record);
 }
 
-/* Which messages of s->with are stranded? */
+/* ---- mending ---- */
+
+static void move_messages(struct gate_session *s, enum dsync_task task, const char *uids)
+{
+    struct dsync_mailbox m = s->scan.mailbox;
+    s->gate->name_here(s->gate, m.name);
+    s->state = task == DSYNC_LEND ? GATE_LENDS : GATE_MENDS;
+    log_info("event=gate.%s user=%s mailbox=\"%s\" uids=%.200s",
+             task == DSYNC_LEND    ? "lends"
+             : task == DSYNC_RENEW ? "renews"
+                                   : "discards",
+             s->user, m.name, uids);
+    enum status status = dsync_start(&s->relay.dsync, task, s->user, &m, uids);
+    if (status != OK) {
+        session_over(s, MAIL_END_FAILED, status_text(status));
+    }
+}
+
 static void on_stranded(struct stranded *x, enum status status)
 {
     struct gate_session *s = x->arg;
+    char compared[32] = "";
     if (!s->connected) {
         maybe_free(s);
-        return;
-    }
-    if (status == OK && x->n == 0) { /* they are all at home by now; the run makes the copy equal */
-        s->after = s->with;
-        s->rejoined = true;
+    } else if (status != OK || x->unsure) {
+        session_over(s, MAIL_END_FAILED,
+                     status != OK ? "a mailbox could not be compared"
+                                  : "the copy has newer mail than the home has reported");
+    } else if (x->n > 0) {
+        move_messages(s, s->mend.kind == MEND_SEED ? DSYNC_DISCARD : DSYNC_LEND,
+                      (char *)x->uids.data);
+    } else if (s->mend.kind != MEND_RESTORE && (x->gap || s->scan.unusable)) {
+        if (x->highest_uid > 0) {
+            snprintf(compared, sizeof(compared), "1:%u", x->highest_uid);
+        }
+        s->mend.after = s->scan.mailbox.guid;
+        move_messages(s, DSYNC_RENEW, compared);
+    } else {
+        s->mend.after = s->scan.mailbox.guid;
         ask_record(s);
-        return;
     }
-    s->state = GATE_LENDS;
-    if (status == OK) {
-        log_info("event=gate.lends user=%s mailbox=\"%s\" messages=%u", s->user, s->with_name,
-                 x->n);
-        status = dsync_start_lend(&s->relay.dsync, s->user, &s->with, (char *)x->uids.data);
-    }
-    if (status != OK) {
-        session_over(s, MAIL_END_FAILED, "stranded mail could not be collected");
+}
+
+static void follow_plan(struct gate_session *s)
+{
+    bool restores = s->mend.kind == MEND_RESTORE, tidies = s->mend.step == MEND_TIDY;
+    switch (mend_plan(&s->scan, &s->mend)) {
+        case MEND_ASK_AGAIN:
+            ask_record(s);
+            break;
+        case MEND_SEND_FOLDER:
+            open_dovecot(s, restores ? MAIL_LOST : MAIL_FOLDER);
+            break;
+        case MEND_COMPARE:
+            stranded_find(
+                &s->stranded,
+                &(struct stranded_question){
+                    .user = s->user,
+                    .home = s->home,
+                    .mailbox = s->scan.mailbox.guid,
+                    .source = s->scan.mailbox.source,
+                    .below_uid = s->mend.kind == MEND_SEED ? s->scan.reported_uidnext : UINT32_MAX,
+                    .copy_uidnext = s->scan.copy_uidnext,
+                    .deleted_too = restores});
+            break;
+        case MEND_OVERWRITE:
+            s->diverged = false;
+            open_dovecot(s, MAIL_TO_COPY);
+            break;
+        case MEND_RUN:
+            if (tidies && s->mend.kind != MEND_NONE) {
+                s->relay.dsync.tidy = restores ? TIDY_REJOIN : TIDY_ALL;
+            }
+            open_dovecot(s, MAIL_TO_COPY);
+            break;
     }
 }
 
@@ -376,10 +411,8 @@ static void on_record(struct user_record *r, enum status status)
     } else if (s->moved && !s->gate->reported(s->gate, s->user)) {
         /* This store may have mail that the home never had, and the record does not know it yet. */
         session_over(s, MAIL_END_FAILED, "the mail of the copy is not reported yet");
-    } else if (s->diverged && s->rejoins && !s->held) {
-        stranded_find(&s->stranded, &s->with, tls_peer(s->relay.connection.tls)->store, false);
     } else {
-        open_dovecot(s, s->whole && !s->held);
+        follow_plan(s);
     }
 }
 
@@ -388,22 +421,20 @@ static void on_record(struct user_record *r, enum status status)
 static enum status take_begin(struct gate_session *s, struct bytes header)
 {
     Mq__MailBegin *m = mq__mail_begin__unpack(NULL, header.size, header.data);
-    bool valid = m != NULL && doveadm_user_valid(m->user);
+    bool valid = m != NULL && doveadm_user_valid(m->user) && m->probe.len == sizeof(s->probe);
     if (valid) {
         snprintf(s->user, sizeof(s->user), "%s", m->user);
-        memset(&s->last_whole, 0, sizeof(s->last_whole));
-        if (m->mailbox.len == sizeof(s->last_whole.bytes)) {
-            memcpy(s->last_whole.bytes, m->mailbox.data, m->mailbox.len);
-        }
+        memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
+        s->mend = mend_decode(m->mend);
     }
-    if (m != NULL) {
-        mq__mail_begin__free_unpacked(m, NULL);
-    }
+    mq__mail_begin__free_unpacked(m, NULL);
     if (!valid) {
         return STATUS_MALFORMED;
     }
-    memset(&s->after, 0, sizeof(s->after));
-    s->rejoined = false;
+    /* The last run of a repair deletes. So all mailboxes are compared again right before it. */
+    if (s->mend.step == MEND_MESSAGES && s->mend.kind != MEND_RESTORE) {
+        s->mend.after = (struct uuid){0};
+    }
     ask_record(s);
     return OK;
 }
@@ -511,6 +542,7 @@ static void on_ready(struct connection *c)
         connection_close(c, STATUS_FULL, "too many connections");
         return;
     }
+    snprintf(s->home, sizeof(s->home), "%s", s->gate->config->copy_store);
     s->state = GATE_READY;
     connection_set_established(c, 0);
 }
@@ -565,7 +597,6 @@ static struct gate_session *session_new(struct gate *g)
     s->stranded = (struct stranded){.loop = &g->loop->uv,
                                     .config = g->config,
                                     .uplink = g->uplink,
-                                    .user = s->user,
                                     .done = on_stranded,
                                     .arg = s};
     list_push_back(&g->sessions, &s->link);

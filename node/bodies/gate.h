@@ -5,7 +5,7 @@
  *   BEGIN           The gate asks the cluster for the user's mailboxes, and decides (gate_judge).
  *                   Only the user's home may write here. Without an answer nobody may. Where
  *                   deletions are held, or the copy has mail of its own, nothing is deleted. If
- *                   an administrator wants that mail at home, the run brings it there (stranded.h).
+ *                   an administrator wants the user mended, the gate takes the next step (mend.h).
  *   dsync           Dovecot of this host takes the stream. The brake (brake.h) reads it, and ends
  *                   the run before it deletes what the record still has at home.
  *   END             This host's own feed looks at the user. Mail counts as copied only when it has
@@ -17,6 +17,7 @@
 
 #include "base/error.h"
 #include "node/bodies/brake.h"
+#include "node/bodies/mend.h"
 #include "node/bodies/message_list.h"
 #include "node/bodies/relay.h"
 #include "node/bodies/stranded.h"
@@ -40,6 +41,7 @@ struct gate {
     void (*copied)(struct gate *g, const char *user); /* something may have changed here */
     /* Does the record know what this store had when its feed started? */
     bool (*reported)(struct gate *g, const char *user);
+    void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
     void *arg;
     struct acceptor acceptor;
     struct list sessions;
@@ -61,9 +63,7 @@ void gate_stop(struct gate *g);
  * Pure. */
 bool gate_admits(const struct feed_config *c, const struct tls_identity *who);
 /* May the store `home` write the mail of the user whose mailboxes are `r` to the store `copy`?
- * MAIL_END_DONE: yes. DIVERGED: *out_with is the first mailbox behind the GUID `after` with mail
- * that the home never had. Pure. */
-enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
-                         const struct uuid *after, const Mq__Mailbox **out_with);
+ * MAIL_END_DONE: yes. DIVERGED: yes, but the copy has mail that the home never had. Pure. */
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy);
 
 #endif

@@ -20,7 +20,7 @@ struct message_list {
     struct child child;
 };
 
-/* l is zeroed, with message, done and arg set. mailbox: NULL for REJOIN_MAILBOX (stranded.h).
+/* l is zeroed, with message, done and arg set. mailbox: NULL for WORK_REJOIN (stranded.h).
  * NO_MEMORY: never calls back. */
 enum status message_list_start(struct message_list *l, uv_loop_t *loop, const struct feed_config *f,
                                const char *user, const struct uuid *mailbox);

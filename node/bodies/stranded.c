@@ -25,16 +25,24 @@ static enum status add_known(struct stranded *s, struct bytes guid)
     return buffer_append(&s->known, &hash, sizeof(hash));
 }
 
+static bool has_store(const Mq__MessageRow *m, const char *store)
+{
+    size_t i = 0;
+    while (i < m->n_stores && strcmp(m->stores[i], store) != 0) {
+        i++;
+    }
+    return i < m->n_stores;
+}
+
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct stranded *s = r->arg;
     enum status status = OK;
     for (size_t i = 0; i < result->n_messages && status == OK; i++) {
         const Mq__MessageRow *m = result->messages[i];
-        bool home = false;
-        for (size_t k = 0; k < m->n_stores; k++) {
-            home = home || strcmp(m->stores[k], s->home) == 0;
-        }
+        bool home = has_store(m, s->q.home) && !(m->expunged && s->q.deleted_too);
+        s->gap = s->gap || (home && !m->expunged && m->message->uid < s->q.copy_uidnext &&
+                            !has_store(m, s->config->store));
         ProtobufCBinaryData guid = m->message->guid;
         status = home ? add_known(s, (struct bytes){guid.data, guid.len}) : OK;
     }
@@ -72,6 +80,11 @@ static enum status look_for(struct stranded *s, uint32_t uid, struct bytes guid)
     struct uuid hash = hash_of(guid);
     bool known = s->known.size > 0 && bsearch(&hash, s->known.data, s->known.size / sizeof(hash),
                                               sizeof(hash), compare_hashes) != NULL;
+    if (uid >= s->q.below_uid && !known) {
+        s->unsure = true;
+        return OK;
+    }
+    s->highest_uid = uid;
     if (known || s->n == STRANDED_MAX) {
         return OK;
     }
@@ -110,7 +123,7 @@ static void list(struct stranded *s, const struct uuid *mailbox)
         s->list->arg = s;
     }
     if (s->list == NULL ||
-        message_list_start(s->list, s->loop, s->config, s->user, mailbox) != OK) {
+        message_list_start(s->list, s->loop, s->config, s->q.user, mailbox) != OK) {
         free(s->list);
         s->list = NULL;
         next_step(s, STATUS_NO_MEMORY);
@@ -130,34 +143,34 @@ static void finish(struct stranded *s, enum status status)
 
 static void next_step(struct stranded *s, enum status status)
 {
+    bool at_home = uuid_zero(&s->q.source);
     if (status != OK || s->step == STRANDED_COPY) {
         finish(s, status);
-    } else if (s->step == STRANDED_RECORD && s->at_home) {
+    } else if (s->step == STRANDED_RECORD && at_home) {
         s->step = STRANDED_HOME;
-        list(s, &s->mailbox);
+        list(s, &s->q.mailbox);
     } else {
         s->step = STRANDED_COPY;
         if (s->known.size > 0) {
             qsort(s->known.data, s->known.size / sizeof(struct uuid), sizeof(struct uuid),
                   compare_hashes);
         }
-        list(s, s->at_home ? NULL : &s->mailbox);
+        list(s, at_home ? NULL : &s->q.source);
     }
 }
 
-void stranded_find(struct stranded *s, const struct uuid *mailbox, const char *home, bool at_home)
+void stranded_find(struct stranded *s, const struct stranded_question *q)
 {
     s->step = STRANDED_RECORD;
-    s->at_home = at_home;
-    s->mailbox = *mailbox;
-    snprintf(s->home, sizeof(s->home), "%s", home);
-    s->n = s->first = s->last = 0;
+    s->q = *q;
+    s->n = s->first = s->last = s->highest_uid = 0;
+    s->gap = s->unsure = false;
     s->failed = OK;
     buffer_clear(&s->uids);
     buffer_init(&s->known, STRANDED_KNOWN_MAX);
     s->record.uplink = s->uplink;
-    s->record.user = s->user;
-    s->record.mailbox = &s->mailbox;
+    s->record.user = q->user;
+    s->record.mailbox = &s->q.mailbox;
     s->record.page = on_page;
     s->record.done = on_record;
     s->record.arg = s;

@@ -80,6 +80,23 @@ void user_record_deinit(struct user_record *r)
     buffer_deinit(&r->question);
 }
 
+enum status user_record_confirm(struct uplink *uplink, Mq__HomeConfirm *m,
+                                struct client_request *request)
+{
+    struct buffer packed = {0};
+    Mq__Command c = MQ__COMMAND__INIT;
+    c.body_case = MQ__COMMAND__BODY_HOME_CONFIRM;
+    c.home_confirm = m;
+    mq__request_header__init(&request->header);
+    request->header.op = MQ__OP__OP_SUBMIT;
+    request->header.user = m->user;
+    enum status s = ask_pack(&c.base, &packed);
+    request->payload = (struct bytes){packed.data, packed.size};
+    s = s == OK ? uplink_submit(uplink, request) : s;
+    buffer_deinit(&packed);
+    return s;
+}
+
 const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store)
 {
     for (size_t i = 0; i < m->n_stores; i++) {

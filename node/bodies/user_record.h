@@ -30,6 +30,9 @@ struct user_record {
 void user_record_ask(struct user_record *r);
 /* Not while it is asking. */
 void user_record_deinit(struct user_record *r);
+/* Submits the command. request: zeroed, with done and arg set. */
+enum status user_record_confirm(struct uplink *uplink, Mq__HomeConfirm *m,
+                                struct client_request *request);
 /* The row of a store that has the mailbox now, or NULL. */
 const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store);
 

@@ -58,6 +58,12 @@ static void on_ended(struct child *c)
 {
     struct facts *f = c->arg;
     f->cpu_us += c->cpu_us;
+    if (f->step == FACTS_SETTINGS && child_succeeded(c)) {
+        struct folder_names *names = &f->config->names;
+        dovecot_settings_end(&f->settings);
+        memcpy(names->prefix, f->settings.facts.prefix, sizeof(names->prefix));
+        names->separator = f->settings.facts.separator;
+    }
     if (f->stopping) {
         f->step = FACTS_IDLE;
     } else if (!child_succeeded(c)) {
@@ -71,7 +77,6 @@ static void on_ended(struct child *c)
         ask(f, FACTS_SPACE, DOVEADM_SPACE, f->line);
     } else {
         f->step = FACTS_IDLE;
-        dovecot_settings_end(&f->settings);
         f->known = f->settings.facts;
     }
 }

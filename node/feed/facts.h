@@ -20,8 +20,8 @@ enum facts_step { FACTS_IDLE, FACTS_SETTINGS, FACTS_PATH, FACTS_SPACE };
 
 struct facts {
     uv_loop_t *loop;
-    const struct feed_config *config; /* borrowed */
-    struct store_facts known;         /* by the last look; version 0: nothing is */
+    struct feed_config *config; /* gets its `names` here */ /* borrowed */
+    struct store_facts known; /* by the last look; version 0: nothing is */
     enum facts_step step;
     struct child child;
     struct dovecot_settings settings; /* being read */

@@ -74,6 +74,7 @@ void feed_take_hint(struct feed *f, const char *name, enum user_hint hint)
     f->counters.hints++;
     if (u != NULL) {
         hinted_add(&f->hinted, u, hint);
+        feed_copy_hinted(f, u, hint);
     }
 }
 

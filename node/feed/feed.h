@@ -112,6 +112,7 @@ void feed_take_hint(struct feed *f, const char *user, enum user_hint hint);
 /* feed_copy.c: the copying of mail. */
 enum status feed_copy_start(struct feed *f, struct error *e);
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v);
+void feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint);
 void feed_copy_tick(struct feed *f);
 void feed_copy_stop(struct feed *f);
 void feed_copy_deinit(struct feed *f);

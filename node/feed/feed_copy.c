@@ -16,15 +16,38 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     }
 }
 
+void feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
+{
+    if (f->copier.lanes_n > 0 && hint == HINT_TOUCH) {
+        copier_touch(&f->copier, &u->copy);
+    }
+}
+
 static void on_suspect(struct copier *c, struct copy_user *u)
 {
-    feed_take_hint(c->arg, u->name, HINT_EVENT);
+    feed_take_hint(c->arg, u->name, u->mend.kind != MEND_NONE ? HINT_TOUCH : HINT_EVENT);
 }
 
 static void name_here(struct copier *c, char *name)
 {
     const struct feed *f = c->arg;
     mailbox_name_swap_separator(name, f->world.separator);
+}
+
+static void gate_name_here(struct gate *g, char *name)
+{
+    struct feed *f = g->arg;
+    name_here(&f->copier, name);
+}
+
+/* The mailboxes have another history now, so their MODSEQs do not tell what has changed. */
+static void on_restored(struct copier *c, struct copy_user *copy)
+{
+    struct feed_user *u = container_of(copy, struct feed_user, copy);
+    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
+        u->mailboxes[i].cursor.resync = true;
+    }
+    feed_take_hint(c->arg, u->name, HINT_TOUCH);
 }
 
 static void on_copied(struct gate *g, const char *user)
@@ -40,9 +63,15 @@ static bool is_reported(struct gate *g, const char *user)
     return f->swept && (u == NULL || u->clean_ms != 0 || u->pending_since_ms == 0);
 }
 
+/* From now on the user's losses here are those of a home. */
 static void on_taken(struct takeover *t, const char *user)
 {
-    feed_take_hint(t->arg, user, HINT_EVENT);
+    struct feed *f = t->arg;
+    struct feed_user *u = roster_find(&f->roster, user);
+    if (u != NULL) {
+        u->leads = true;
+    }
+    feed_take_hint(f, user, HINT_EVENT);
 }
 
 enum status feed_copy_start(struct feed *f, struct error *e)
@@ -53,6 +82,8 @@ enum status feed_copy_start(struct feed *f, struct error *e)
     f->copier.troubles = &f->troubles;
     f->copier.suspect = on_suspect;
     f->copier.name_here = name_here;
+    f->copier.restored = on_restored;
+    f->gate.name_here = gate_name_here;
     f->copier.uplink = f->gate.uplink = &f->uplink;
     f->gate.copied = on_copied;
     f->gate.reported = is_reported;

@@ -123,16 +123,6 @@ static void on_record(struct user_record *r, enum status status)
 
 /* ---- new numbers ---- */
 
-static void on_nothing(struct dsync *d)
-{
-    (void)d;
-}
-
-static void on_no_data(struct dsync *d, const uint8_t *data, size_t size)
-{
-    (void)d, (void)data, (void)size;
-}
-
 static void on_raised(struct dsync *d)
 {
     struct takeover_user *u = d->arg;
@@ -145,9 +135,9 @@ static void raise_next(struct takeover_user *u)
 {
     const struct takeover_box *b = &u->boxes[u->box_at];
     uint32_t uidnext =
-        b->uidnext < UINT32_MAX - TAKEOVER_ROOM ? b->uidnext + TAKEOVER_ROOM : UINT32_MAX;
+        b->uidnext < UINT32_MAX - NUMBERS_UNSEEN ? b->uidnext + NUMBERS_UNSEEN : UINT32_MAX;
     enum status s =
-        dsync_start_raise(&u->dsync, u->name, b->name, uidnext, b->modseq + TAKEOVER_ROOM);
+        dsync_start_raise(&u->dsync, u->name, b->name, uidnext, b->modseq + NUMBERS_UNSEEN);
     if (s != OK) {
         over(u, s, "Dovecot was not asked for new numbers");
     }
@@ -168,25 +158,12 @@ static void on_confirmed(struct client_request *r)
 
 static void confirm(struct takeover_user *u)
 {
-    struct takeover *t = u->takeover;
-    struct buffer packed = {0};
-    Mq__Command c = MQ__COMMAND__INIT;
     Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
     m.user = u->name;
-    m.store = (char *)t->config->store;
+    m.store = (char *)u->takeover->config->store;
     m.generation = u->generation;
-    c.body_case = MQ__COMMAND__BODY_HOME_CONFIRM;
-    c.home_confirm = &m;
-    memset(&u->confirm, 0, sizeof(u->confirm));
-    mq__request_header__init(&u->confirm.header);
-    u->confirm.header.op = MQ__OP__OP_SUBMIT;
-    u->confirm.header.user = u->name;
-    u->confirm.done = on_confirmed;
-    u->confirm.arg = u;
-    enum status s = ask_pack(&c.base, &packed);
-    u->confirm.payload = (struct bytes){packed.data, packed.size};
-    s = s == OK ? uplink_submit(t->uplink, &u->confirm) : s;
-    buffer_deinit(&packed);
+    u->confirm = (struct client_request){.done = on_confirmed, .arg = u};
+    enum status s = user_record_confirm(u->takeover->uplink, &m, &u->confirm);
     if (s != OK) {
         over(u, s, "no node answers");
     }
@@ -238,8 +215,6 @@ static enum status make_users(struct takeover *t)
         u->takeover = t;
         u->record = (struct user_record){
             .uplink = t->uplink, .user = u->name, .page = on_page, .done = on_record, .arg = u};
-        u->dsync.opened = u->dsync.drained = on_nothing;
-        u->dsync.data = on_no_data;
         u->dsync.ended = on_raised;
         u->dsync.arg = u;
         dsync_init(&u->dsync, t->loop, t->config);
@@ -373,17 +348,12 @@ void takeover_tick(struct takeover *t)
     }
 }
 
-static void on_closed(struct dsync *d)
-{
-    (void)d;
-}
-
 void takeover_stop(struct takeover *t)
 {
     t->stopping = true;
     for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
         child_kill(&t->users[i].child);
-        dsync_close(&t->users[i].dsync, on_closed);
+        dsync_close(&t->users[i].dsync, dsync_ignore);
     }
 }
 

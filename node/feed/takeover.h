@@ -21,8 +21,7 @@
 
 #define TAKEOVER_MS     2000u
 #define TAKEOVER_MS_MAX 30000u
-#define TAKEOVER_USERS  8u    /* at the same time */
-#define TAKEOVER_ROOM   1000u /* numbers that the old home may have given out unseen */
+#define TAKEOVER_USERS  8u /* at the same time */
 
 enum takeover_step {
     TAKEOVER_IDLE,

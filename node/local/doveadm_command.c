@@ -96,7 +96,7 @@ static const struct {
     [DOVEADM_REJOINING] = {true,
                            false,
                            {"-f", "tab", "fetch", "-u", THE_USER, "uid guid", "mailbox",
-                            REJOIN_MAILBOX}},
+                            ("*" WORK_REJOIN)}},
     [DOVEADM_BASE_DIR] = {false, false, {"config", "-h", "base_dir"}},
     [DOVEADM_SETTINGS] = {false, false, {"config", "-n"}},
     [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-u", THE_USER, "INBOX"}},

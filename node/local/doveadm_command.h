@@ -18,8 +18,9 @@
 
 #define USER_NAME_MAX              255u
 #define DOVEADM_SETTINGS_BYTES_MAX (256u * 1024u)
-/* Stranded mail passes through this folder (node/bodies/stranded.h). It is never reported. */
-#define REJOIN_MAILBOX "mailquorum-rejoin"
+/* Folders with this in their names are ours (work_folder.h). They are never reported. */
+#define WORK_FOLDER "mailquorum-work-"
+#define WORK_REJOIN WORK_FOLDER "rejoin" /* stranded mail on its way (node/bodies/stranded.h) */
 
 enum doveadm_ask {
     DOVEADM_CONFIG,     /* the settings of Dovecot's imap */
@@ -30,7 +31,7 @@ enum doveadm_ask {
     DOVEADM_SESSION,    /* an IMAP session of a user; the file has its settings, each with a NUL */
     DOVEADM_BASE_DIR,   /* where Dovecot's sockets are */
     DOVEADM_MESSAGES,   /* UID and GUID of each message in `mailbox` of a user */
-    DOVEADM_REJOINING,  /* the same for REJOIN_MAILBOX */
+    DOVEADM_REJOINING,  /* the same for WORK_REJOIN */
     DOVEADM_SETTINGS,   /* those that somebody has changed, of all parts of Dovecot */
     DOVEADM_PATH,       /* where the INBOX of a user is */
     DOVEADM_SPACE,      /* no command line: what is free at `user`, a path, or above it */

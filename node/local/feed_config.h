@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/identity.h"
 #include "base/settings.h"
+#include "proto/store_facts.h"
 #include "proto/tls.h"
 
 #define FEED_PATH_MAX 512
@@ -13,6 +14,12 @@
 enum feed_enabled { FEED_ENABLED_AUTO, FEED_ENABLED_YES, FEED_ENABLED_NO };
 enum feed_mass_deletions { MASS_DELETIONS_HOLD, MASS_DELETIONS_DELETE };
 enum feed_inbox_replaced { INBOX_REPLACED_HOLD, INBOX_REPLACED_DELETE };
+
+/* Of the namespace with the INBOX. */
+struct folder_names {
+    char prefix[STORE_PREFIX_SIZE];
+    char separator; /* 0: not known yet */
+};
 
 struct feed_config {
     char store[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1],
@@ -42,8 +49,9 @@ struct feed_config {
     char copy_address[SETTING_ITEM_MAX];
     char copy_listen[128]; /* address:port; empty: no store copies its mail here */
     uint64_t copy_runs_max;
-    struct uuid cluster; /* of cluster_id; zero = any */
-    int helper;          /* the socket to the process that runs doveadm, see helper.h */
+    struct folder_names names; /* no setting: the feed learns them from Dovecot */
+    struct uuid cluster;       /* of cluster_id; zero = any */
+    int helper;                /* the socket to the process that runs doveadm, see helper.h */
 };
 
 /* Reads and checks everything that can be checked without opening a connection. */

@@ -54,7 +54,7 @@ static void opened(struct dsync *d)
 {
     if (d == &ends[0]) {
         dsync_pause(d);
-        under_way += dsync_start_copy(&ends[1], user) == OK;
+        under_way += dsync_start(&ends[1], DSYNC_COPY, user, NULL, NULL) == OK;
     } else {
         if (early) {
             smuggle();

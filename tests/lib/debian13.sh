@@ -9,6 +9,9 @@
 #                         77: there is no docker here, or no image; DEBIAN13_WHY says so
 #   debian13_too COMMAND  runs COMMAND here, and then there; $MQ_BUILD has the programs. Its last
 #                         line has both verdicts. 77: it cannot run here
+#   debian13_dovecot      prints a directory with dovecot, doveadm and dovecot-lda of Dovecot 2.4.
+#                         They run on this machine, beside its own, with the /usr of Debian 13.
+#                         Needs root and docker. The directory stays in build/ for the next time
 
 debian13_run() {
     local log=$1 targets=$2 variables=$3 command=$4 id code name arguments=()
@@ -37,4 +40,26 @@ debian13_too() {
     [[ $there -eq 77 ]] || DEBIAN13_WHY=$(tail -n 1 "$MQ_TMP/there")
     echo "Dovecot $(dovecot --version | cut -d' ' -f1): $(tail -n 1 "$MQ_TMP/here"); Debian 13: $DEBIAN13_WHY"
     [[ $here -eq 0 && ($there -eq 0 || $there -eq 77) ]]
+}
+
+debian13_dovecot() {
+    local dir=$PWD/build/dovecot-2.4 id code program
+    if [[ ! -d $dir/bin ]]; then
+        docker/base-image.sh 13 >&2 && rm -rf "$dir" && mkdir -p "$dir" || return 1
+        id=$(docker create -e DEBIAN_FRONTEND=noninteractive mailquorum-base:13 bash -c \
+            'apt-get update && apt-get install -y dovecot-imapd dovecot-lmtpd dovecot-sieve') || return 1
+        docker start -a "$id" >"$dir/log" 2>&1 && docker cp "$id:/usr" - | tar -x -C "$dir"
+        code=$?
+        docker rm "$id" >/dev/null
+        [[ $code -eq 0 ]] || { tail "$dir/log" >&2; return 1; }
+        mkdir "$dir/bin"
+        for program in sbin/dovecot bin/doveadm lib/dovecot/dovecot-lda; do
+            cat >"$dir/bin/${program##*/}" <<END
+#!/bin/sh
+exec unshare -m sh -c 'mount --bind $dir/usr /usr && exec /usr/$program "\$@"' - "\$@"
+END
+        done
+        chmod 755 "$dir"/bin/*
+    fi
+    echo "$dir/bin"
 }

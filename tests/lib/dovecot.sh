@@ -8,6 +8,7 @@
 #                         With DOVECOT_PUBLIC=yes it has a public namespace Public/ that all users see
 #                         With DOVECOT_TRAPS=yes a look at mail can do damage: sessions expunge what is older than a second in Trash, Old/*
 #                         and Sent Items, and the plugin last_login writes DIR/home/last-login
+#                         With DOVECOT_FORMAT=sdbox or mdbox it stores mail in this format
 #                         With DOVECOT_LINES=... these lines come last in the configuration
 #                         With DOVECOT_HINTS=127.0.0.1:PORT it tells mailfeed's `hints` there about each change
 #   dovecot_user DIR NAME [PASSWORD]            adds a user (password "secret"); no reload needed
@@ -15,6 +16,7 @@
 #   dovecot_use DIR       points the DOVECOT_ variables at an instance started before (two sites side by side)
 #   dovecot_adm ...       doveadm of the instance DOVECOT_CONF names
 #   dovecot_without_domains   prints the setting by which anna@example.org is the user anna
+#   dovecot_attributes    prints the settings for Sieve scripts, METADATA and ACLs
 #   dovecot_deliver USER [< MESSAGE]            a message on stdin into INBOX, as LMTP delivers it (dovecot-lda)
 #   dovecot_kill DIR      kill -9 of the master and all its children, as a fire does
 #   dovecot_stop DIR      stops it by its pid, waits until it is gone, removes nothing
@@ -26,6 +28,17 @@ dovecot_version() { dovecot --version 2>/dev/null | sed 's/^\([0-9]*\.[0-9]*\).*
 
 dovecot_without_domains() {
     [[ $(dovecot_version) == 2.3 ]] && echo 'auth_username_format = %Ln' || echo 'auth_username_format = %{user | username | lower}'
+}
+
+dovecot_attributes() {
+    if [[ $(dovecot_version) == 2.3 ]]; then
+        printf '%s\n' 'mail_attribute_dict = file:%h/attributes' 'mail_plugins = acl' \
+            'plugin {' 'acl = vfile' 'sieve = file:~/sieve;active=~/active.sieve' '}'
+    else
+        printf '%s\n' 'mail_attribute {' 'dict file {' 'path = %{home}/attributes' '}' '}' \
+            'mail_plugins {' 'acl = yes' '}' 'acl_driver = vfile' \
+            'sieve_script personal {' 'path = ~/sieve' 'active_path = ~/active.sieve' '}'
+    fi
 }
 
 dovecot_free_port() {
@@ -101,7 +114,7 @@ dovecot_config_23_() {
     cat <<CONF
 protocols = imap lmtp
 disable_plaintext_auth = no
-mail_location = maildir:~/Maildir
+mail_location = ${DOVECOT_FORMAT:-maildir}:~/Maildir
 mailbox_list_index = yes
 lmtp_save_to_detail_mailbox = no
 lda_mailbox_autocreate = yes
@@ -186,7 +199,7 @@ protocols {
   lmtp = yes
 }
 auth_allow_cleartext = yes
-mail_driver = maildir
+mail_driver = ${DOVECOT_FORMAT:-maildir}
 mail_path = ~/Maildir
 mailbox_list_index = yes
 lda_mailbox_autocreate = yes
@@ -296,7 +309,7 @@ dovecot_adm() { doveadm -c "$DOVECOT_CONF" "$@"; }
 
 dovecot_deliver() {
     local lda
-    for lda in /usr/lib/dovecot/dovecot-lda /usr/libexec/dovecot/dovecot-lda; do
+    for lda in "$(command -v dovecot-lda)" /usr/lib/dovecot/dovecot-lda /usr/libexec/dovecot/dovecot-lda; do
         [[ -x $lda ]] && { "$lda" -c "$DOVECOT_CONF" -d "$1"; return; }
     done
     echo "dovecot-lda is not installed" >&2

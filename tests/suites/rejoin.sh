@@ -9,22 +9,7 @@ CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}
 . tests/lib/dovecot.sh
 . tests/lib/two_sites.sh
 . tests/lib/suite.sh
-D=$(mktemp -d /tmp/mqrj.XXXXXX)
-chmod 711 "$D" # Dovecot has users of its own
-RANDOM=$((${MQ_SEED:-1} % 32768))
-echo "seed ${MQ_SEED:-1}"
-
-clean_up() {
-    touch "$D/enough"
-    [[ $SUITE_FAILED -eq 0 ]] || grep -hv 'event=feed.status\|full_compare' "$D"/feed-*.log | tail -n 60
-    two_sites_end
-    rm -rf "$D"
-}
-suite_begin rejoin clean_up
-if [[ ! $(dovecot_version) =~ ^2\.[34]$ ]] || ! command -v jq >/dev/null; then
-    skip rejoin "Dovecot 2.3 or 2.4 and jq are needed"
-    exit 0
-fi
+two_sites_suite rejoin
 ANNA=anna@beijing.test
 two_sites_start "$D" $ANNA || exit 1
 
@@ -40,6 +25,7 @@ a_site_is_lost_with_mail_that_was_not_copied() {
     deliver beijing $ANNA 60 && at beijing copy -u $ANNA Work mailbox INBOX uid "$(last_uids 40)" &&
         at beijing flags add -u $ANNA '\Seen \Answered' mailbox INBOX uid 1:20 &&
         at beijing mailbox create -s -u $ANNA Late && at beijing copy -u $ANNA Late mailbox INBOX uid 1:5 &&
+        at beijing expunge -u $ANNA mailbox INBOX uid 40,41 &&
         comm -23 <(ids beijing 'mailbox guid') <(ids shanghai 'mailbox guid') >"$D/stranded" &&
         [[ $(wc -l <"$D/stranded") -eq 105 ]] && dovecot_kill "$D/beijing"
 }
@@ -51,13 +37,13 @@ its_user_gets_another_home() {
 newest() { at "$1" -f tab fetch -u $ANNA guid mailbox INBOX | tail -n 1; }
 new_mail_arrived() { [[ $(newest beijing) == $(newest shanghai) ]]; }
 the_store_returns_and_loses_nothing() {
-    dovecot -c "$D/beijing/dovecot.conf" && two_sites_feed beijing && until_ 60 plan_has 105 &&
+    two_sites_dovecot beijing && two_sites_feed beijing && until_ 60 plan_has 105 &&
         until_ 60 new_mail_arrived && plan_has 105 &&
         [[ -z $(comm -13 <(ids beijing 'mailbox guid') "$D/stranded") ]]
 }
 
 the_home_goes_on() {
-    while [[ ! -e $D/enough ]]; do
+    while [[ -d $D && ! -e $D/enough ]]; do
         deliver shanghai $ANNA 1
         sleep 0.3
     done
@@ -67,7 +53,7 @@ all_are_home() { [[ -z $(comm -13 <(ids shanghai 'mailbox guid') "$D/stranded") 
 kill_feeds_on_the_way() {
     local site kills=0
     for site in beijing shanghai shanghai; do
-        two_sites_kill_rejoining "$site" $ANNA 0.0$((RANDOM % 10)) && kills=$((kills + 1))
+        two_sites_kill_at "$site" $ANNA rejoin 0.0$((RANDOM % 10)) && kills=$((kills + 1))
     done
     SUITE_NOTE=", $kills kills"
     [[ $kills -gt 0 ]]
@@ -82,7 +68,7 @@ no_message_is_lost_or_twice_and_no_uid_changes() {
     wait
     [[ -z $(comm -23 "$D/before" <(ids shanghai 'mailbox uid guid')) && -z $(ids shanghai 'mailbox guid' | uniq -d) ]]
 }
-the_store_is_an_exact_copy_again() { until_ 90 mail_equal $ANNA && until_ 60 plan_has 0; }
+the_store_is_an_exact_copy_again() { until_ 90 mail_equal $ANNA && until_ 60 plan_has 0 && until_ 60 mended $ANNA; }
 check "a site is lost, and 105 of its messages were not copied, some in a new folder" a_site_is_lost_with_mail_that_was_not_copied
 check "its user gets another home, which goes on" its_user_gets_another_home
 check "the lost store returns, and keeps what only it has" the_store_returns_and_loses_nothing

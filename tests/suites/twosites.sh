@@ -9,21 +9,7 @@ CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}
 . tests/lib/dovecot.sh
 . tests/lib/two_sites.sh
 . tests/lib/suite.sh
-D=$(mktemp -d /tmp/mqts.XXXXXX)
-chmod 711 "$D" # Dovecot has users of its own
-RANDOM=$((${MQ_SEED:-1} % 32768))
-echo "seed ${MQ_SEED:-1}"
-
-clean_up() {
-    [[ $SUITE_FAILED -eq 0 ]] || grep -hv 'event=feed.status\|full_compare' "$D"/feed-*.log | tail -n 40
-    two_sites_end
-    rm -rf "$D"
-}
-suite_begin twosites clean_up
-if [[ ! $(dovecot_version) =~ ^2\.[34]$ ]] || ! command -v jq >/dev/null; then
-    skip twosites "Dovecot 2.3 or 2.4 and jq are needed"
-    exit 0
-fi
+two_sites_suite twosites
 ANNA=anna@beijing.test BO=bo@beijing.test LI=li@shanghai.test
 # More users than a feed takes over at the same time (TAKEOVER_USERS), and before all others.
 UNREADABLE=$(printf 'a%d@beijing.test ' {1..9})
@@ -86,8 +72,6 @@ a_release_lets_it_follow() {
     plan=$(cluster_ctl -o json held release $BO --plan | jq -r '.data.hash // .data.plan.hash') &&
         cluster_ctl held release $BO --apply "$plan" --reason test && until_ 90 mail_equal $BO
 }
-# put FROM TO: it may take a few tries, because Dovecot makes a missing directory of a user again.
-put() { until rm -rf "$2" && mv -T "$1" "$2" 2>/dev/null; do :; done; }
 a_store_that_is_not_mounted_empties_nothing() {
     local had home=$D/shanghai/home/$LI
     had=$(messages beijing $LI)

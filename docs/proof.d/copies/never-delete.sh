@@ -129,9 +129,6 @@ expect "an ordinary day holds nobody" eval '! some_held "${day[@]}"'
 
 # ---- accidents ---------------------------------------------------------------------------------
 
-# put FROM TO: Dovecot makes a missing directory again at any moment.
-put() { until rm -rf "$2" && mv -T "$1" "$2" 2>/dev/null; do :; done; }
-
 mv "$D/beijing/home/$volume" "$D/away"
 for _ in 1 2; do printf 'Subject: x\n\nx\n' | dovecot_deliver $volume; done
 expect "status names $volume" until_ 60 names_user $volume

@@ -271,7 +271,9 @@ bool visit_inbox_replaced(struct feed_user *u, const struct visit_box *boxes, ui
 static void look_at_inbox(struct visit *v)
 {
     struct troubles *t = v->world->troubles;
-    v->inbox_held = v->world->config->inbox_replaced == INBOX_REPLACED_HOLD &&
+    /* A copy that has lost its mail must say so. Then the mail is copied again. */
+    bool copy = !v->user->leads && v->world->config->copy_store[0] != '\0';
+    v->inbox_held = v->world->config->inbox_replaced == INBOX_REPLACED_HOLD && !copy &&
                     visit_maybe_own(v->world, v->user, "INBOX") &&
                     visit_inbox_replaced(v->user, v->boxes, v->boxes_n);
     if (v->inbox_held) {
@@ -301,6 +303,19 @@ static bool is_file(const struct visit *v, uint64_t name_hash)
     return i < v->files_n;
 }
 
+/* An older mailbox is back under this name, and has taken in the messages. */
+static bool is_displaced(const struct visit *v, const struct feed_mailbox *m)
+{
+    char name[MAILBOX_NAME_MAX + 1];
+    for (uint32_t i = 0; i < v->boxes_n; i++) {
+        visit_report_name(v, v->boxes[i].name, name);
+        if (feed_name_hash(name) == m->name_hash) {
+            return v->boxes[i].uidvalidity < m->cursor.uidvalidity;
+        }
+    }
+    return false;
+}
+
 static enum status find_gone(struct visit *v)
 {
     v->gone = calloc(v->user->mailboxes_n + 1, sizeof(*v->gone));
@@ -309,7 +324,8 @@ static enum status find_gone(struct visit *v)
     }
     for (uint32_t i = 0; i < v->user->mailboxes_n; i++) {
         const struct feed_mailbox *m = &v->user->mailboxes[i];
-        if (!m->present || listed(v->boxes, v->boxes_n, &m->guid)) {
+        if (!m->present || listed(v->boxes, v->boxes_n, &m->guid) ||
+            (v->restores && !is_displaced(v, m))) {
             continue;
         }
         if (is_file(v, m->name_hash)) {
@@ -337,7 +353,7 @@ bool visit_maybe_own(const struct visit_world *world, const struct feed_user *u,
             return false;
         }
     }
-    if (strcmp(name, REJOIN_MAILBOX) == 0 || namespace_settings_virtual(&world->configured, name)) {
+    if (strstr(name, WORK_FOLDER) != NULL || namespace_settings_virtual(&world->configured, name)) {
         return false;
     }
     bool known = u->namespaces_hash != 0 && u->namespaces_hash == world->namespaces.hash;
@@ -542,12 +558,13 @@ static void after_listing(struct visit *v)
 {
     bool succeeded = doveadm_listing_whole(&v->child) && v->listing_status == OK;
     if (v->listings == 1) {
+        v->restores = v->user->copy.mend.kind == MEND_RESTORE;
         if (v->boxes_n > 0) {
             qsort(v->boxes, v->boxes_n, sizeof(*v->boxes), compare_boxes);
             leave_out_twins(v);
         }
         note_missed(v);
-        count_gone(v, succeeded && v->listing.bad == 0 && v->rows_short == 0);
+        count_gone(v, succeeded && !v->restores && v->listing.bad == 0 && v->rows_short == 0);
         visit_judge_losses(v);
     }
     if (!succeeded && (v->boxes_n == 0 || v->child.timed_out || v->listing_status != OK)) {

@@ -127,6 +127,7 @@ struct visit {
     enum status listing_status;
     unsigned listings;
     bool inbox_held;              /* see visit_inbox_replaced */
+    bool restores;                /* missing mailboxes are on their way back (node/bodies/mend.h) */
     bool unknown_user;            /* Dovecot has no such user; it has lost all that is recorded */
     uint64_t lost, had;           /* messages; see base/deletions.h */
     struct deletions gone_losses; /* by mailboxes that the listing lacks */

@@ -55,7 +55,7 @@ static enum status build_deleted(struct visit *v, struct buffer *out)
                              .highestmodseq = m->cursor.modseq,
                              .from_modseq = m->cursor.modseq,
                              .to_modseq = m->cursor.modseq,
-                             .hold = v->user->holding};
+                             .hold = v->user->holding && !v->restores};
     return report_encode_deleted(&box, out);
 }
 
@@ -141,6 +141,7 @@ static void query_answered(struct visit *v, struct bytes result)
     }
     if (s == OK && !cursors && r->home != NULL) {
         v->user->leads = strcmp(r->home->store, v->world->config->store) == 0;
+        mend_follow(&v->user->copy.mend, v->user->leads ? r->home : NULL);
     }
     bool more = r != NULL && r->more && rows > 0;
     if (r != NULL) {

@@ -240,7 +240,7 @@ static void a_run_that_brings_mail_home_may_only_read(void)
 {
     brake_deinit(&brake);
     brake_init(&brake, NULL, 0, false);
-    brake.lends = true;
+    brake.way = MAIL_STRANDED;
     CHECK_OK(home(FIELDS));
     CHECK_OK(copy("\n+\n" FIELDS "H\n"));
     CHECK_OK(home("H\002\t\n"));
@@ -250,7 +250,7 @@ static void a_run_that_brings_mail_home_may_only_read(void)
     CHECK(passed(".\nD/\t%\nB" WORK "\t1\t0\n.\nRx\t1\n"));
     brake_deinit(&brake);
     brake_init(&brake, NULL, 0, false);
-    brake.lends = true;
+    brake.way = MAIL_STRANDED;
     CHECK_OK(home(FIELDS));
     ended(home("H\t\n"), BRAKE_BROKEN, "the home wants to write, and should only read");
 }

@@ -128,7 +128,8 @@ static int connected(void)
 static int dials(int fd, const char *user, const char *state)
 {
     char expected[512], path[128] = "";
-    snprintf(expected, sizeof(expected), "\t%s\tsync\t-1\t-T\t60\t-s\t%s\ttcp:", user, state);
+    snprintf(expected, sizeof(expected),
+             "\t%s\tsync\t-1\t-T\t60\t-x\t*mailquorum-work-*\t-s\t%s\ttcp:", user, state);
     hears(fd, expected);
     for (size_t n = 0; n == 0 || path[n - 1] != '\n'; n++) {
         CHECK(n < sizeof(path) - 1 && recv(fd, path + n, 1, 0) == 1);
@@ -181,7 +182,7 @@ static void start_home(const char *state)
 static int stream_of_copy(void)
 {
     unsigned n = opens;
-    CHECK_OK(dsync_start_copy(&dsync, "anna"));
+    CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
     int fd = connected();
     hears(fd, COPY_COMMAND);
     says(fd, GREETING);
@@ -271,7 +272,7 @@ static void a_copy_has_a_new_connection_for_each_run(void)
 static void the_feed_gets_no_connection_that_takes_commands(void)
 {
     begin();
-    CHECK_OK(dsync_start_copy(&dsync, "anna"));
+    CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
     int fd = connected();
     hears(fd, COPY_COMMAND);
     says_slowly(fd, "\n+\nVERSION\tdsyn");
@@ -308,7 +309,7 @@ static void each_answer_of_dovecot_has_its_end(void)
         until_ended(cases[i].end, cases[i].why);
         CHECK_EQ(dsync.state.size, 0u);
 
-        CHECK_OK(dsync_start_copy(&dsync, "anna"));
+        CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
         int copy = connected();
         hears(copy, COPY_COMMAND);
         says_slowly(copy, cases[i].answer);
@@ -544,7 +545,7 @@ static void nobody_can_smuggle_a_command(void)
     begin();
     fcntl(server, F_SETFL, O_NONBLOCK);
     for (size_t i = 0; i < sizeof(users) / sizeof(*users); i++) {
-        CHECK_EQ(dsync_start_copy(&dsync, users[i]), STATUS_INVALID);
+        CHECK_EQ(dsync_start(&dsync, DSYNC_COPY, users[i], NULL, NULL), STATUS_INVALID);
         CHECK(!worker_takes(users[i], strlen(users[i]), ""));
     }
     for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++) {
@@ -573,49 +574,56 @@ static void new_numbers_are_one_command_whatever_the_mailbox_is_called(void)
     finish();
 }
 
+static void removes_the_folder(int fd)
+{
+    hears(fd, "\tanna\tmailbox list\t--\t" WORK_REJOIN "\n");
+    says(fd, WORK_REJOIN "\t\n+\n");
+    hears(fd, "\tanna\tmailbox delete\t--\t" WORK_REJOIN "\n");
+    says(fd, "\n+\n");
+}
+
 /* Stranded mail passes through a folder of its own (stranded.h). */
 static void stranded_mail_is_collected_pulled_and_moved_by_fixed_commands(void)
 {
-    const struct uuid inbox = {{0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x11,
-                                0x11, 0x11, 0x11, 0x11, 0x11}};
+    struct dsync_mailbox inbox = {0};
+    memset(&inbox.guid, 0x11, sizeof(inbox.guid));
+    inbox.source = inbox.guid;
     begin();
-    CHECK_OK(dsync_start_lend(&dsync, "anna", &inbox, "5:7,9"));
+    CHECK_OK(dsync_start(&dsync, DSYNC_LEND, "anna", &inbox, "5:7,9"));
     int fd = connected();
-    hears(fd, "\tanna\tmailbox delete\tmailquorum-rejoin\n");
-    says(fd, "\n-NOTFOUND\n");
-    hears(fd, "\tanna\tmailbox create\tmailquorum-rejoin\n");
+    removes_the_folder(fd);
+    hears(fd, "\tanna\tmailbox create\t--\tmailquorum-work-rejoin\n");
     says(fd, "\n+\n");
     hears(fd,
-          "\tanna\tcopy\tmailquorum-rejoin\tmailbox-guid\t11111111111111111111111111111111"
+          "\tanna\tcopy\t--\tmailquorum-work-rejoin\tmailbox-guid\t11111111111111111111111111111111"
           "\tuid\t5:7,9\n");
     says(fd, "\n+\n");
     until_ended(DSYNC_OK, NULL);
-    CHECK_OK(dsync_start_keep(&dsync, "anna", "1:4", "-a\tb"));
-    hears(fd, "\tanna\tmove\t--\t-a\001tb\tmailbox\tmailquorum-rejoin\tuid\t1:4\n");
+    CHECK_OK(
+        dsync_start(&dsync, DSYNC_KEEP, "anna", &(struct dsync_mailbox){.name = "-a\tb"}, "1:4"));
+    hears(fd, "\tanna\tmove\t--\t-a\001tb\tmailbox\tmailquorum-work-rejoin\tuid\t1:4\n");
     says(fd, "\n+\n");
-    hears(fd, "\tanna\tmailbox delete\tmailquorum-rejoin\n");
-    says(fd, "\n+\n");
+    removes_the_folder(fd);
     until_ended(DSYNC_OK, NULL);
-    CHECK_OK(dsync_start_keep(&dsync, "anna", "1:4", "Work")); /* the folder stays if this fails */
-    hears(fd, "\tanna\tmove\t--\tWork\tmailbox\tmailquorum-rejoin\tuid\t1:4\n");
+    CHECK_OK(dsync_start(&dsync, DSYNC_KEEP, "anna", &(struct dsync_mailbox){.name = "Work"},
+                         "1:4")); /* the folder stays if this fails */
+    hears(fd, "\tanna\tmove\t--\tWork\tmailbox\tmailquorum-work-rejoin\tuid\t1:4\n");
     says(fd, "\n-NOTFOUND\n");
     until_ended(DSYNC_FAILED, NULL);
-    CHECK_OK(dsync_start_pull(&dsync, "anna", NULL));
-    hears(fd, "\tanna\tmailbox delete\tmailquorum-rejoin\n");
-    says(fd, "\n+\n");
-    hears(fd, "\tanna\tsync\t-1\t-R\t-m\tmailquorum-rejoin\t-T\t60\t-s\t\ttcp:");
+    CHECK_OK(dsync_start(&dsync, DSYNC_PULL, "anna", NULL, NULL));
+    removes_the_folder(fd);
+    hears(fd, "\tanna\tsync\t-1\t-T\t60\t-R\t-m\tmailquorum-work-rejoin\t-s\t\ttcp:");
     close(fd);
     until_ended(DSYNC_FAILED, NULL);
-    CHECK_OK(dsync_start_pull(&dsync, "anna", &inbox));
+    CHECK_OK(dsync_start(&dsync, DSYNC_PULL, "anna", &inbox, NULL));
     fd = connected();
-    hears(fd, "\tanna\tmailbox delete\tmailquorum-rejoin\n");
-    says(fd, "\n+\n");
-    hears(fd, "\tanna\tsync\t-1\t-R\t-g\t11111111111111111111111111111111\t-T\t60\t-s\t\ttcp:");
+    hears(fd, "\tanna\tsync\t-1\t-T\t60\t-R\t-g\t11111111111111111111111111111111\t-s\t\ttcp:");
     close(fd);
     until_ended(DSYNC_FAILED, NULL);
-    CHECK_OK(dsync_start_lend(&dsync, "anna", &inbox, "1\tall"));
+    CHECK_OK(dsync_start(&dsync, DSYNC_LEND, "anna", &inbox, "1\tall"));
     until_ended(DSYNC_FAILED, "the helper refuses this order");
-    CHECK_OK(dsync_start_keep(&dsync, "anna", "all", "Work"));
+    CHECK_OK(
+        dsync_start(&dsync, DSYNC_KEEP, "anna", &(struct dsync_mailbox){.name = "Work"}, "all"));
     until_ended(DSYNC_FAILED, "the helper refuses this order");
     finish();
 }
@@ -629,7 +637,7 @@ static void the_helper_has_a_stated_maximum_of_workers(void)
             usleep(1000); /* too many questions wait */
         }
     }
-    if (dsync_start_copy(&dsync, "anna") != STATUS_BUSY) {
+    if (dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL) != STATUS_BUSY) {
         until_ended(DSYNC_FAILED, "the helper's worker has ended");
     }
     for (unsigned i = 0; i < HELPER_WORKERS_MAX; i++) {
@@ -638,7 +646,7 @@ static void the_helper_has_a_stated_maximum_of_workers(void)
     }
     while (poll(&(struct pollfd){server, POLLIN, 0}, 1, 1) == 0) {
         if (dsync.phase == DSYNC_IDLE) { /* none of them was gone yet */
-            enum status s = dsync_start_copy(&dsync, "anna");
+            enum status s = dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL);
             CHECK(s == OK || s == STATUS_BUSY);
         }
         uv_run(&loop, UV_RUN_NOWAIT);
@@ -656,7 +664,7 @@ static void without_a_helper_no_run_starts(void)
     CHECK_EQ(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, pair), 0);
     close(pair[1]);
     config.helper = pair[0];
-    CHECK_EQ(dsync_start_copy(&dsync, "anna"), STATUS_CLOSED);
+    CHECK_EQ(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL), STATUS_CLOSED);
     finish();
 }
 

@@ -27,8 +27,6 @@ static enum mail_end judge(uint64_t home_messages, uint32_t home_uidnext, uint64
     Mq__StoreCursor *both[] = {&stores[0], &stores[1]};
     Mq__Mailbox box = MQ__MAILBOX__INIT, *boxes[] = {&box};
     Mq__QueryResult r = MQ__QUERY_RESULT__INIT;
-    const Mq__Mailbox *with = NULL;
-    struct uuid after = {{0}};
     home.store = stores[0].store = (char *)(uintptr_t) "shanghai";
     stores[1].store = (char *)(uintptr_t) "beijing";
     home.generation = generation;
@@ -45,9 +43,7 @@ static enum mail_end judge(uint64_t home_messages, uint32_t home_uidnext, uint64
     r.mailboxes = boxes;
     r.n_mailboxes = 1;
     r.applied_ms = 100001;
-    enum mail_end end = gate_judge(&r, "shanghai", "beijing", &after, &with);
-    CHECK((end == MAIL_END_DIVERGED) == (with == &box));
-    return end;
+    return gate_judge(&r, "shanghai", "beijing");
 }
 
 static void mail_that_a_former_home_kept_is_noticed_at_once(void)

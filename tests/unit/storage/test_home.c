@@ -1,5 +1,6 @@
 /* The home of a user, and stores that have different messages under one UID. */
 #include "storage/apply.h"
+#include "proto/states.h"
 #include "tests/unit/storage/stores_rig.h"
 
 /* The stores of this test: "home" in Beijing, where ada belongs, and "copy" in Shanghai. */
@@ -204,14 +205,24 @@ static enum status rejoin(struct rig *r, const char *store, uint64_t generation)
     c_home_set.user = (char *)(uintptr_t) "ada";
     c_home_set.store = (char *)(uintptr_t)store;
     c_home_set.generation = generation;
-    c_home_set.rejoin = true;
+    c_home_set.mend = MEND_REPAIR;
+    return rig_run(r, &c);
+}
+
+static enum status mended(struct rig *r, const char *store, uint64_t mend_ms)
+{
+    RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
+    c_home_confirm.user = (char *)(uintptr_t) "ada";
+    c_home_confirm.store = (char *)(uintptr_t)store;
+    c_home_confirm.generation = 1;
+    c_home_confirm.mend_ms = mend_ms;
     return rig_run(r, &c);
 }
 
 static bool rejoins(struct rig *r)
 {
     Mq__QueryResult *result = mailboxes(r);
-    bool yes = result->home->rejoins;
+    bool yes = result->home->mend == MEND_REPAIR;
     mq__query_result__free_unpacked(result, NULL);
     return yes;
 }
@@ -333,7 +344,7 @@ static void a_store_that_is_forgotten_is_no_next_home(void)
     rig_close(&r);
 }
 
-static void the_present_home_takes_in_stranded_mail_for_a_day(void)
+static void a_mend_lasts_until_its_home_confirms_it_or_another_order_comes(void)
 {
     struct rig r;
     open_two(&r);
@@ -345,8 +356,14 @@ static void the_present_home_takes_in_stranded_mail_for_a_day(void)
     CHECK(rejoins(&r));
     CHECK_STR_EQ(home(&r), "home 1");
     rig_check_digest(&r);
-    r.time_ms += REJOIN_MS;
-    CHECK_OK(rig_tick(&r));
+    uint64_t ordered_ms = r.time_ms;
+    CHECK_EQ(mended(&r, "copy", ordered_ms), STATUS_CONFLICT);
+    CHECK_OK(mended(&r, "home", ordered_ms - 1));
+    CHECK(rejoins(&r));
+    CHECK_OK(mended(&r, "home", ordered_ms));
+    CHECK(!rejoins(&r));
+    CHECK_OK(rejoin(&r, "home", 1));
+    CHECK_OK(set_home(&r, "home", 1, ""));
     CHECK(!rejoins(&r));
     CHECK_OK(rejoin(&r, "home", 1));
     CHECK_OK(set_home(&r, "copy", 1, "no power"));
@@ -622,7 +639,7 @@ CHECK_MAIN
     RUN(a_plan_is_taken_back_and_a_late_confirmation_is_refused);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
     RUN(a_store_that_is_forgotten_is_no_next_home);
-    RUN(the_present_home_takes_in_stranded_mail_for_a_day);
+    RUN(a_mend_lasts_until_its_home_confirms_it_or_another_order_comes);
     RUN(the_record_remembers_who_took_a_message_away);
     RUN(the_store_to_which_a_home_copies_its_users_may_read_them);
     RUN(a_store_that_follows_may_have_another_message_under_a_uid);
