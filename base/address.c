@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/identity.h"
+
 #define PORT_DIGITS 5u
 
 bool address_split(const char *address, char *out_host, size_t host_size, char *out_port,
@@ -38,4 +40,13 @@ bool address_split(const char *address, char *out_host, size_t host_size, char *
     out_host[host_n] = '\0';
     memcpy(out_port, colon + 1, port_n + 1);
     return true;
+}
+
+const char *address_behind_name(const char *text)
+{
+    char host[160], port[8];
+    const char *at = strchr(text, '@');
+    bool valid = at != NULL && at != text && at - text <= NAME_MAX_BYTES &&
+                 address_split(at + 1, host, sizeof(host), port, sizeof(port));
+    return valid ? at + 1 : NULL;
 }

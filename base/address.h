@@ -10,5 +10,7 @@
  * not 1 to 65535, or a part does not fit. Host names are not looked up. */
 bool address_split(const char *address, char *out_host, size_t host_size, char *out_port,
                    size_t port_size);
+/* Where the address begins in NAME@host:port. NULL: the text has another form. */
+const char *address_behind_name(const char *text);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/address.h"
 #include "base/suggestion.h"
 
 #define KIB 1024ull
@@ -43,6 +44,10 @@ const struct cluster_setting cluster_setting_rows[] = {
                   "shard of the mail host's site; none: an administrator assigns"),
      "users whom a mail host reports get their shard by these rules. Users who have one keep it",
      false},
+    {SETTING_LIST("copy", "to", S, copy_to, "",
+                  "where each mail store copies its mail: STORE=STORE@host:port, or STORE=off; "
+                  "clusterctl copy pair and copy off write it"),
+     "the feeds follow within seconds. No mail is deleted", false},
     {SETTING_INTEGER("cluster", "feature_level", S, feature_level, "1", 1, 1000,
                      "features that the cluster uses; raise it after an upgrade"),
      "the nodes use what the new release has added. Older releases can't take part any more", true},
@@ -87,10 +92,27 @@ enum status cluster_setting_check(const struct cluster_setting *s, const char *v
     list->n = 0; /* the default gives way */
     enum status status = setting_parse(&s->row, value, out, e);
     for (unsigned i = 0; status == OK && i < list->n; i++) {
-        if (strchr(list->items[i], '=') == NULL) {
+        const char *is = strchr(list->items[i], '=');
+        if (s->row.offset == offsetof(S, copy_to) &&
+            (is == NULL ||
+             (strcmp(is + 1, COPY_OFF) != 0 && address_behind_name(is + 1) == NULL))) {
+            status =
+                error_set(e, STATUS_INVALID, "%s is not STORE=STORE@host:port", list->items[i]);
+        } else if (is == NULL) {
             status = error_set(e, STATUS_INVALID, "%s: %s is not PATTERN=SHARD", s->row.key,
                                list->items[i]);
         }
     }
     return status;
+}
+
+const char *cluster_setting_item(const struct setting_list *list, const char *name)
+{
+    size_t n = strlen(name);
+    for (unsigned i = 0; i < list->n; i++) {
+        if (strncmp(list->items[i], name, n) == 0 && list->items[i][n] == '=') {
+            return list->items[i] + n + 1;
+        }
+    }
+    return "";
 }

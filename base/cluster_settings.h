@@ -9,6 +9,7 @@
 #include "base/settings.h"
 
 #define CLUSTER_SETTING_KEY_MAX 64
+#define COPY_OFF                "off"
 
 struct cluster_settings {
     bool preference, unprotected_writes;
@@ -16,6 +17,7 @@ struct cluster_settings {
     uint64_t client_bytes_max, client_requests_max, node_bytes_max, node_requests_max;
     uint64_t feature_level;
     struct setting_list user_shards; /* node/data/user_rule.h */
+    struct setting_list copy_to;     /* STORE=STORE@host:port, or STORE=off */
 };
 
 struct cluster_setting {
@@ -36,5 +38,7 @@ const char *cluster_setting_key(const struct cluster_setting *s, char key[CLUSTE
  * NULL. */
 enum status cluster_setting_check(const struct cluster_setting *s, const char *value,
                                   struct cluster_settings *out_s, struct error *e);
+/* The text behind NAME= in the first item that begins so; empty: there is none. */
+const char *cluster_setting_item(const struct setting_list *list, const char *name);
 
 #endif

@@ -78,7 +78,9 @@ void deletions_count(struct deletions *d, const struct deletions_box *b)
 {
     uint64_t lost = b->had > b->has ? b->had - b->has : 0;
     uint64_t replaced = not_among(b) - lost;
-    bool half = b->had > DELETIONS_MAILBOX_MIN && lost >= b->had / 2;
+    uint64_t had_today = b->had + b->lost_today;
+    bool half =
+        lost > 0 && had_today > DELETIONS_MAILBOX_MIN && lost + b->lost_today >= had_today / 2;
     d->had += b->had;
     d->has += b->has;
     d->gained += b->has > b->had ? b->has - b->had : 0;
@@ -93,7 +95,7 @@ void deletions_count(struct deletions *d, const struct deletions_box *b)
         d->inbox_lost += lost;
         d->inbox_replaced += replaced;
         d->inbox_half |= half;
-        d->inbox_kept |= b->had * 2 > b->ever;
+        d->inbox_kept |= had_today * 2 > b->ever;
     }
 }
 
@@ -125,6 +127,12 @@ uint64_t deletions_lost(const struct deletions *d)
     return replaced(d) + (lost > d->gained ? lost - d->gained : 0);
 }
 
+bool deletions_wait(const struct deletions *d)
+{
+    return deletions_lost(d) + d->keeps_replaced + (by_pop3(d) ? 0 : d->inbox_replaced) >
+           DELETIONS_FEW;
+}
+
 enum deletions_limit deletions_judge(const struct deletions *d, const struct deletions_day *store)
 {
     uint64_t lost = deletions_lost(d);
@@ -140,7 +148,8 @@ enum deletions_limit deletions_judge(const struct deletions *d, const struct del
     if (replaced(d) > 0) {
         return DELETIONS_REPLACED;
     }
-    if (lost >= DELETIONS_MAILBOX_MIN / 2 && (d->half || (d->inbox_half && !by_pop3(d)))) {
+    if (lost > DELETIONS_FEW && day >= DELETIONS_MAILBOX_MIN / 2 &&
+        (d->half || (d->inbox_half && !by_pop3(d)))) {
         return DELETIONS_OF_MAILBOX;
     }
     if (day >= DELETIONS_USER_MAX ||

@@ -13,6 +13,9 @@
  * script that encrypts mail leaves as many messages as before, in the same mailboxes. So it counts,
  * too, when many messages of a user are replaced at once.
  *
+ * The beginning of an accident looks like an ordinary day. So when more than a few messages go at
+ * once, the copy keeps them for DELETIONS_WAIT_MS. If a limit is reached by then, it keeps them all.
+ *
  * An ordinary day holds nobody:
  * - Trash and Junk lose as much as they like.
  * - A POP3 client empties the INBOX again and again: it has deleted most of what ever came there,
@@ -24,7 +27,9 @@
 #include <stdint.h>
 
 #define DELETIONS_DAY_MS        (24u * 3600 * 1000)
-#define DELETIONS_USER_MIN      100u /* with DELETIONS_USER_PERCENT of the user's messages */
+#define DELETIONS_FEW           3u
+#define DELETIONS_WAIT_MS       20000u /* after the last such loss */
+#define DELETIONS_USER_MIN      100u   /* with DELETIONS_USER_PERCENT of the user's messages */
 #define DELETIONS_USER_PERCENT  20u
 #define DELETIONS_USER_MAX      1000u /* whatever the user has */
 #define DELETIONS_MAILBOX_MIN   100u  /* a mailbox with more than that loses half */
@@ -40,10 +45,11 @@ enum mailbox_use { MAILBOX_KEEPS, MAILBOX_INBOX, MAILBOX_TRASH /* and Junk */ };
 
 struct deletions_box {
     enum mailbox_use use;
-    uint64_t ever;     /* messages that it has had in its life (UIDNEXT - 1) */
-    uint64_t came;     /* those of them that are new since the last look */
-    uint64_t had, has; /* messages */
-    bool gone;         /* the store no longer lists it */
+    uint64_t ever;       /* messages that it has had in its life (UIDNEXT - 1) */
+    uint64_t came;       /* those of them that are new since the last look */
+    uint64_t had, has;   /* messages */
+    uint64_t lost_today; /* before this look */
+    bool gone;           /* the store no longer lists it */
 };
 
 /* What a user or a store had when its 24 hours began, and what it has lost since. */
@@ -79,6 +85,8 @@ void deletions_init(struct deletions *d, const struct deletions_day *day);
 void deletions_count(struct deletions *d, const struct deletions_box *b);
 /* The messages that count as lost. */
 uint64_t deletions_lost(const struct deletions *d);
+/* May this be the beginning of an accident? */
+bool deletions_wait(const struct deletions *d);
 enum deletions_limit deletions_judge(const struct deletions *d, const struct deletions_day *store);
 const char *deletions_limit_name(enum deletions_limit limit);
 /* Adds what was lost. A new day begins when the last one is over. had: before this loss. */

@@ -247,3 +247,16 @@ const struct view_replica *cluster_view_replica(const struct view_shard *s, unsi
     }
     return NULL;
 }
+
+const struct feed_view *cluster_view_feed(const struct cluster_view *v, const char *store)
+{
+    const struct feed_view *found = NULL;
+    for (unsigned i = 0; i < v->feeds_n; i++) {
+        const struct feed_view *f = &v->feeds[i];
+        if (strcmp(f->store, store) == 0 &&
+            (found == NULL || (!feed_view_silent(f) && f->facts.version != 0))) {
+            found = f;
+        }
+    }
+    return found;
+}

@@ -84,5 +84,7 @@ enum status cluster_view_read(const Mq__StatusView *v, struct cluster_view *out_
 void cluster_view_free(struct cluster_view *v);
 /* NULL when the node holds no copy. */
 const struct view_replica *cluster_view_replica(const struct view_shard *s, unsigned node);
+/* Of several hosts of a store, one that speaks and has looked at its Dovecot, else any; or NULL. */
+const struct feed_view *cluster_view_feed(const struct cluster_view *v, const char *store);
 
 #endif

@@ -1,7 +1,7 @@
 /* The table of commands, in the order in which --help shows them. */
 #include "ctl/commands.h"
 
-#define MENDS_MAIL \
+#define PLANS_MAIL \
     .marks = LEADER | DANGER, .timeout_ms = 600000, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
 #define LEADER  COMMAND_NEEDS_LEADER
 #define DANGER  COMMAND_DANGEROUS
@@ -31,8 +31,8 @@ const struct noun nouns[] = {
      "Other stores have copies of the user's mail. The record follows the home. The first store "
      "at the user's site that reports any mail of the user becomes the home by itself."},
     {"copy", "the copying of mail between two mail stores",
-     "The feeds copy the mail itself (docs/copying.md). You switch this on in their "
-     "configuration."},
+     "The feeds copy the mail itself (docs/copying.md). Each store has one partner at "
+     "another site."},
     {"held", "deleted mail that the record keeps until you have looked",
      "When a mail store loses much mail at once, this may be a changed configuration, a volume "
      "that is not mounted or a wrong script. The record then keeps what is missing."},
@@ -113,7 +113,7 @@ const struct command commands[] = {
              "the copy had what the leader has now. A dash marks the leader, and ? stands for "
              "what is not known. --eta adds a column: which copy will be too far behind first, "
              "and when, judged by its trend. A copy that is down comes before all that are only "
-             "behind.",
+             "behind. Below the table stands how much mail of each site is not copied yet.",
      .flags = {"max", "eta"},
      .marks = VIEW | TABLE,
      .examples = {{"lag", "every copy"},
@@ -339,7 +339,7 @@ const struct command commands[] = {
              "changes. Mail that a user has deleted at home stays deleted. Afterwards the store is "
              "an exact copy again.",
      .args = "STORE",
-     MENDS_MAIL,
+     PLANS_MAIL,
      .examples = {{"store rejoin beijing --plan", "whose mail is only there"},
                   {"store rejoin beijing --confirm beijing --reason FIRE", "bring it home"}},
      .run = run_store_rejoin},
@@ -394,6 +394,35 @@ const struct command commands[] = {
      .examples = {{"copy check", "the only two mail stores"},
                   {"copy check beijing shanghai", "two of several"}},
      .run = run_copy_check},
+    {.words = "copy pair",
+     .summary = "let two mail stores copy their mail to each other",
+     .text = "The plan has the findings of copy check, and the addresses by which the feeds reach "
+             "each other. These are the names of the mail hosts. Write STORE@host:port for another "
+             "address. You may leave out the stores if there is only one choice.",
+     .args = "[STORE] [STORE]",
+     PLANS_MAIL,
+     .examples = {{"copy pair --plan", "the only two mail stores"},
+                  {"copy pair beijing shanghai --confirm beijing --reason SETUP", "begin to copy"}},
+     .run = run_copy_pair},
+    {.words = "copy off",
+     .summary = "stop the copying between two mail stores",
+     .text = "The plan says what stays where. No mail is deleted. After copy pair the feeds go on "
+             "where they have stopped.",
+     .args = "[STORE] [STORE]",
+     PLANS_MAIL,
+     .examples = {{"copy off beijing --plan", "this store and its partner"}},
+     .run = run_copy_off},
+    {.words = "copy status",
+     .summary = "how much mail is not copied yet, and when it will be",
+     .text =
+         "DONE is the part of a store's mail that another site has, too. BEHIND says how long the "
+         "oldest change has waited. ETA follows from the rate of the last half minute. Below "
+         "stand the users who are being restored, repaired or seeded.",
+     .marks = TABLE,
+     .timeout_ms = 600000,
+     .exits = {EXIT_DEGRADED},
+     .examples = {{"copy status", "each mail store"}},
+     .run = run_copy_status},
     {.words = "copy seed",
      .summary = "complete a copy that you have brought with rsync or on a disk",
      .text = "STORE has an older image of the mail of its partner. The feeds add what is new by "
@@ -401,7 +430,7 @@ const struct command commands[] = {
              "command deletes them in STORE, and copies mailboxes again that have gaps. Nothing "
              "changes at home.",
      .args = "STORE",
-     MENDS_MAIL,
+     PLANS_MAIL,
      .examples = {{"copy seed shanghai --plan", "what only the image has, and what it lacks"}},
      .run = run_copy_seed},
     {.words = "copy repair",
@@ -411,7 +440,7 @@ const struct command commands[] = {
              "differ are copied again. With --store: all copies in this store that differ.",
      .args = "[USER...]",
      .flags = {"store"},
-     MENDS_MAIL,
+     PLANS_MAIL,
      .examples = {{"copy repair anna --plan", "how anna's copy differs"},
                   {"copy repair anna --confirm anna --reason STRAY", "repair it"}},
      .run = run_copy_repair},
@@ -424,7 +453,7 @@ const struct command commands[] = {
          "ones. With --store: all users whose home this store is.",
      .args = "[USER...]",
      .flags = {"store"},
-     MENDS_MAIL,
+     PLANS_MAIL,
      .examples = {{"copy restore --store beijing --plan", "what the copies have and lack"},
                   {"copy restore anna --confirm anna --reason DISK", "restore one user"}},
      .run = run_copy_restore},

@@ -4,6 +4,8 @@
  *   set KEY VALUE --apply HASH --reason TEXT    that, unless any setting has changed since (21)
  *   set KEY VALUE --confirm KEY --reason TEXT   both at once
  * The value "default" takes the setting away: each node's file counts again. */
+#include "ctl/config.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,8 +15,6 @@
 #include "base/setting_text.h"
 #include "ctl/fleet.h"
 #include "ctl/moment.h"
-
-#define HASH_TEXT_SIZE 17
 
 /* ---- reading ---- */
 
@@ -118,37 +118,77 @@ enum exit_code run_config_get(struct ctl *c)
 
 /* ---- set ---- */
 
-struct change {
-    struct ctl *c;
-    const struct cluster_setting *row;
-    char key[CLUSTER_SETTING_KEY_MAX];
-    const char *value; /* "" = taken away */
-    char before[300];  /* "" = not set */
-    uint64_t version;
-    char hash[HASH_TEXT_SIZE];
-    struct call_answer answer;
-};
-
-/* Over everything the plan rests on. */
-static void hash_fill(struct change *w)
+enum status config_read(struct ctl *c, struct config_change *w, struct call_answer *a,
+                        enum exit_code *out_code)
 {
-    struct uuid cluster = caller_cluster(w->c->caller);
+    Mq__QueryResult *result;
+    enum status s = settings_fetch(c, a, &result, out_code);
+    if (s == OK) {
+        const Mq__Setting *set = setting_of(result->settings, w->key);
+        snprintf(w->before, sizeof(w->before), "%.299s", set != NULL ? set->value : "");
+        w->version = result->settings->version;
+        mq__query_result__free_unpacked(result, NULL);
+    }
+    return s;
+}
+
+enum status config_plan(struct ctl *c, struct config_change *w, enum exit_code *out_code)
+{
+    const char *apply = c->arguments.options.apply;
+    struct uuid cluster = caller_cluster(c->caller);
     uint64_t h = hash_bytes(HASH_START, cluster.bytes, sizeof(cluster.bytes));
     h = hash_bytes(h, w->key, strlen(w->key) + 1);
     h = hash_bytes(h, w->value, strlen(w->value) + 1);
     h = hash_bytes(h, &w->version, sizeof(w->version));
     snprintf(w->hash, sizeof(w->hash), "%016" PRIx64, h);
+    if (apply != NULL && strcmp(apply, w->hash) != 0) {
+        *out_code = ctl_refuse(
+            c, STATUS_PLAN_STALE,
+            "the plan has changed: its hash is now %s, not %s. Look at it again with --plan",
+            w->hash, apply);
+        return STATUS_PLAN_STALE;
+    }
+    return OK;
 }
+
+enum status config_write(struct ctl *c, const struct config_change *w, struct call_answer *a,
+                         enum exit_code *out_code)
+{
+    Mq__Admin admin = MQ__ADMIN__INIT;
+    Mq__AdminConfigSet set = MQ__ADMIN_CONFIG_SET__INIT;
+    Mq__AdminResult *result;
+    set.key = (char *)(uintptr_t)w->key;
+    set.value = (char *)(uintptr_t)w->value;
+    set.reason = (char *)(uintptr_t)c->arguments.options.reason;
+    set.expected_version = w->version;
+    admin.body_case = MQ__ADMIN__BODY_CONFIG_SET;
+    admin.config_set = &set;
+    /* It is not repeated. A second one would be refused, and hide that the first one was done. */
+    enum status s = ctl_admin(c, SHARD_DIRECTORY, &admin, 0, a, &result, out_code);
+    if (s == OK) {
+        mq__admin_result__free_unpacked(result, NULL);
+    }
+    return s;
+}
+
+struct change {
+    struct ctl *c;
+    const struct cluster_setting *row;
+    char key[CLUSTER_SETTING_KEY_MAX];
+    struct config_change to;
+    struct call_answer answer;
+};
 
 static void change_fill(const struct change *w, struct screen *s)
 {
     ctl_source(w->c, s, &w->answer);
     json_object_set_new(s->data, "key", json_text(w->key));
     json_object_set_new(s->data, "before",
-                        w->before[0] != '\0' ? json_text(w->before) : json_null());
-    json_object_set_new(s->data, "value", w->value[0] != '\0' ? json_text(w->value) : json_null());
+                        w->to.before[0] != '\0' ? json_text(w->to.before) : json_null());
+    json_object_set_new(s->data, "value",
+                        w->to.value[0] != '\0' ? json_text(w->to.value) : json_null());
     json_object_set_new(s->data, "effect", json_text(w->row->effect));
-    json_object_set_new(s->data, "hash", json_text(w->hash));
+    json_object_set_new(s->data, "hash", json_text(w->to.hash));
 }
 
 #define UNDO_TEXT_SIZE 400
@@ -159,7 +199,7 @@ static const char *undo_text(const struct change *w, char text[UNDO_TEXT_SIZE])
         return "there is no undo, because this setting can only rise";
     }
     snprintf(text, UNDO_TEXT_SIZE, "undo: clusterctl config set %s %s", w->key,
-             w->before[0] != '\0' ? w->before : "default");
+             w->to.before[0] != '\0' ? w->to.before : "default");
     return text;
 }
 
@@ -169,9 +209,9 @@ static enum exit_code show_plan(const struct change *w)
     bool asked = w->c->arguments.options.plan;
     screen_init(&s, "config_plan");
     change_fill(w, &s);
-    snprintf(s.summary, sizeof(s.summary), "PLAN %s  %s: %s -> %s on all nodes", w->hash, w->key,
-             w->before[0] != '\0' ? w->before : "(not set)",
-             w->value[0] != '\0' ? w->value : "(not set)");
+    snprintf(s.summary, sizeof(s.summary), "PLAN %s  %s: %s -> %s on all nodes", w->to.hash, w->key,
+             w->to.before[0] != '\0' ? w->to.before : "(not set)",
+             w->to.value[0] != '\0' ? w->to.value : "(not set)");
     screen_line(&s, "  %s", w->row->effect);
     if (!asked) {
         screen_message(&s, "NOT_CONFIRMED", SEVERITY_YELLOW, w->key,
@@ -181,63 +221,44 @@ static enum exit_code show_plan(const struct change *w)
     char undo[UNDO_TEXT_SIZE];
     screen_note(&s, "%s", undo_text(w, undo));
     screen_note(&s, "to do it: clusterctl config set %s %s --apply %s --reason TEXT", w->key,
-                w->value[0] != '\0' ? w->value : "default", w->hash);
+                w->to.value[0] != '\0' ? w->to.value : "default", w->to.hash);
     return ctl_finish(w->c, &s, asked ? EXIT_HEALTHY : EXIT_NOT_CONFIRMED);
 }
 
 static enum exit_code carry_out(struct change *w)
 {
-    Mq__Admin admin = MQ__ADMIN__INIT;
-    Mq__AdminConfigSet set = MQ__ADMIN_CONFIG_SET__INIT;
-    Mq__AdminResult *result;
     struct screen s;
     enum exit_code code;
-    set.key = w->key;
-    set.value = (char *)(uintptr_t)w->value;
-    set.reason = (char *)(uintptr_t)w->c->arguments.options.reason;
-    set.expected_version = w->version;
-    admin.body_case = MQ__ADMIN__BODY_CONFIG_SET;
-    admin.config_set = &set;
-    /* Not repeated: a second one would be refused, and nobody would know by whom the first was done. */
-    if (ctl_admin(w->c, SHARD_DIRECTORY, &admin, 0, &w->answer, &result, &code) != OK) {
+    if (config_write(w->c, &w->to, &w->answer, &code) != OK) {
         return code;
     }
-    mq__admin_result__free_unpacked(result, NULL);
     screen_init(&s, "config_set");
     change_fill(w, &s);
     char undo[UNDO_TEXT_SIZE];
     snprintf(s.summary, sizeof(s.summary), "done: %s is %s on all nodes (%s)", w->key,
-             w->value[0] != '\0' ? w->value : "what each node's file says", undo_text(w, undo));
+             w->to.value[0] != '\0' ? w->to.value : "what each node's file says",
+             undo_text(w, undo));
     return ctl_finish(w->c, &s, EXIT_HEALTHY);
 }
 
 static enum exit_code set_with(struct change *w)
 {
     const struct options *o = &w->c->arguments.options;
-    Mq__QueryResult *result;
     enum exit_code code;
-    if (settings_fetch(w->c, &w->answer, &result, &code) != OK) {
+    if (config_read(w->c, &w->to, &w->answer, &code) != OK ||
+        config_plan(w->c, &w->to, &code) != OK) {
         return code;
     }
-    const Mq__Setting *set = setting_of(result->settings, w->key);
-    const char *unset = w->row->rises ? w->row->row.fallback : ""; /* in no node's file */
-    snprintf(w->before, sizeof(w->before), "%.299s", set != NULL ? set->value : unset);
-    w->version = result->settings->version;
-    mq__query_result__free_unpacked(result, NULL);
-    hash_fill(w);
-    if (o->apply != NULL && strcmp(o->apply, w->hash) != 0) {
-        return ctl_refuse(
-            w->c, STATUS_PLAN_STALE,
-            "the plan has changed: its hash is now %s, not %s. Look at it again with --plan",
-            w->hash, o->apply);
+    if (w->row->rises && w->to.before[0] == '\0') { /* it is in no node's file */
+        snprintf(w->to.before, sizeof(w->to.before), "%s", w->row->row.fallback);
     }
-    if (strcmp(w->before, w->value) == 0) {
+    if (strcmp(w->to.before, w->to.value) == 0) {
         return ctl_refuse(w->c, STATUS_EXISTS, "%s is %s already", w->key,
-                          w->value[0] != '\0' ? w->value : "not set");
+                          w->to.value[0] != '\0' ? w->to.value : "not set");
     }
-    if (w->row->rises && strtoull(w->value, NULL, 10) < strtoull(w->before, NULL, 10)) {
+    if (w->row->rises && strtoull(w->to.value, NULL, 10) < strtoull(w->to.before, NULL, 10)) {
         return ctl_refuse(w->c, STATUS_INVALID, "%s is %s already, and can only rise", w->key,
-                          w->before);
+                          w->to.before);
     }
     return o->apply != NULL || o->confirm != NULL ? carry_out(w) : show_plan(w);
 }
@@ -253,9 +274,9 @@ enum exit_code run_config_set(struct ctl *c)
     if (w.row == NULL) {
         return code;
     }
-    cluster_setting_key(w.row, w.key);
-    w.value = strcmp(value, "default") == 0 ? "" : value;
-    if (w.value[0] != '\0' && cluster_setting_check(w.row, w.value, NULL, &e) != OK) {
+    w.to.key = cluster_setting_key(w.row, w.key);
+    w.to.value = strcmp(value, "default") == 0 ? "" : value;
+    if (w.to.value[0] != '\0' && cluster_setting_check(w.row, w.to.value, NULL, &e) != OK) {
         return ctl_usage(c, "%s", e.text);
     }
     if (confirm != NULL && strcmp(confirm, w.key) != 0) {

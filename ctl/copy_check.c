@@ -56,14 +56,14 @@ static void check_folders(const struct copy_store *home, const struct copy_store
             home->name);
     }
     if ((traits & STORE_APART) != 0) {
-        say(s, "namespace",
-            "move these folders below the INBOX, or copy their files in another way",
+        say(s, "namespace", "add its prefix to [copy] namespaces in mailfeed.conf on both hosts",
             "store %s has a second namespace for the folders of users, and Dovecot does not copy "
             "it, because it has a location of its own",
             home->name);
     }
     if ((traits & STORE_PUBLIC) != 0) {
-        say(s, "public", "copy their files in another way, for example with rsync",
+        say(s, "public",
+            "give them a user in mailfeed.conf on both hosts: [copy] namespaces = PREFIX=USER",
             "public mailboxes of store %s are not copied, because no user owns them", home->name);
     }
     if ((~traits & copy->feed->facts.traits & STORE_DOTLESS) != 0) {

@@ -75,6 +75,19 @@ enum exit_code ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
     return ctl_fail(c, &e);
 }
 
+enum exit_code ctl_finish_plan(struct ctl *c, struct screen *s, const char *object,
+                               const char *hash)
+{
+    bool asked = c->arguments.options.plan;
+    if (!asked) {
+        screen_message(s, "NOT_CONFIRMED", SEVERITY_YELLOW, object,
+                       "nothing was done: neither --apply nor --confirm was given", "");
+        s->severity = SEVERITY_YELLOW;
+    }
+    screen_note(s, "to do it: the same command with --apply %s --reason TEXT", hash);
+    return ctl_finish(c, s, asked ? EXIT_HEALTHY : EXIT_NOT_CONFIRMED);
+}
+
 enum exit_code ctl_finish(struct ctl *c, struct screen *s, enum exit_code code)
 {
     if (c->arguments.options.nagios) {

@@ -72,5 +72,8 @@ enum exit_code ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Prints and frees; returns code. */
 enum exit_code ctl_finish(struct ctl *c, struct screen *s, enum exit_code code);
+/* The same for a plan that was not carried out. It says how to do that. */
+enum exit_code ctl_finish_plan(struct ctl *c, struct screen *s, const char *object,
+                               const char *hash);
 
 #endif

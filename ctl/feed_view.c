@@ -31,7 +31,10 @@ bool feed_view_read(const Mq__FeedView *from, struct feed_view *f)
     f->mailboxes = s->mailboxes;
     copy_text(f->copy_to, sizeof(f->copy_to), s->copy_to);
     f->copy_waiting = s->copy_waiting;
+    f->copy_unsure = s->copy_unsure;
     f->copy_since_ms = s->copy_since_ms;
+    f->copy_bytes_per_s = s->copy_bytes_per_s;
+    f->copy_port = s->copy_port;
     if (s->facts == NULL || !store_facts_decode(s->facts, &f->facts)) {
         f->facts.version = 0;
     }

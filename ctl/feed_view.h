@@ -30,7 +30,8 @@ struct feed_view {
     uint64_t sweep_took_ms, sweep_interval_ms;
     uint64_t users, users_pending, mailboxes;
     char copy_to[NAME_MAX_BYTES + 1]; /* the store that gets copies of its mail; empty: none */
-    uint64_t copy_waiting, copy_since_ms;
+    uint64_t copy_waiting, copy_unsure, copy_since_ms, copy_bytes_per_s;
+    uint32_t copy_port;
     struct store_facts facts; /* version 0: not known */
     bool stopping, more_troubles;
     unsigned troubles_n;

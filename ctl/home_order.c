@@ -211,15 +211,6 @@ static enum status submit(struct move *m, unsigned i, enum exit_code *out_code)
                : s;
 }
 
-static void say_not_confirmed(struct move *m, const char *name)
-{
-    if (!m->c->arguments.options.plan) {
-        screen_message(&m->s, "NOT_CONFIRMED", SEVERITY_YELLOW, name,
-                       "nothing was done: neither --apply nor --confirm was given", "");
-        m->s.severity = SEVERITY_YELLOW;
-    }
-}
-
 static const struct {
     const char *command, *messages, *note;
 } mends[] = {
@@ -233,7 +224,6 @@ static const struct {
 
 static enum exit_code finish_mend(struct move *m, const char *hash, bool done)
 {
-    const struct options *o = &m->c->arguments.options;
     unsigned users = m->users_n - m->stay;
     if (!m->known) {
         screen_deinit(&m->s);
@@ -261,10 +251,8 @@ static enum exit_code finish_mend(struct move *m, const char *hash, bool done)
         screen_note(&m->s, "to see what is left: clusterctl copy status");
         return ctl_finish(m->c, &m->s, EXIT_HEALTHY);
     }
-    say_not_confirmed(m, m->to);
     screen_note(&m->s, "%s", mends[m->mend].note);
-    screen_note(&m->s, "to do it: the same command with --apply %s --reason TEXT", hash);
-    return ctl_finish(m->c, &m->s, o->plan ? EXIT_HEALTHY : EXIT_NOT_CONFIRMED);
+    return ctl_finish_plan(m->c, &m->s, m->to, hash);
 }
 
 static enum exit_code finish(struct move *m, const char *hash)
@@ -296,15 +284,13 @@ static enum exit_code finish(struct move *m, const char *hash)
              "PLAN %s  %.250s becomes the home of %u users, and lacks %" PRIu64
              " of their messages",
              hash, m->to, users, m->lacks);
-    say_not_confirmed(m, m->to);
     screen_note(&m->s, "undo: the same command with the old home behind --to");
     if (o->old_host == NULL) {
         screen_note(&m->s,
                     "first switch off the mail server of the old home, and say how: "
                     "--old-host-is-off TEXT");
     }
-    screen_note(&m->s, "to do it: the same command with --apply %s --reason TEXT", hash);
-    return ctl_finish(m->c, &m->s, o->plan ? EXIT_HEALTHY : EXIT_NOT_CONFIRMED);
+    return ctl_finish_plan(m->c, &m->s, m->to, hash);
 }
 
 static enum exit_code run_with(struct move *m)

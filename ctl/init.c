@@ -25,10 +25,10 @@
 #include "ctl/ctl.h"
 #include "ctl/topology.h"
 #include "ctl/topology_founding.h"
+#include "proto/store_facts.h"
 #include "proto/seal.h"
 
 #define CA_BYTES_MAX 65536
-#define COPY_PORT    7411u /* where a feed takes the mail of other stores */
 
 struct founding_run {
     const struct topology *t;
@@ -240,8 +240,8 @@ static void propose_copy(FILE *f, const struct founding_run *r, const struct top
     const struct topology_host *to = topology_copy_host(r->t, h);
     fprintf(
         f,
-        "\n; Copying the mail to another site is off. To switch it on, remove the ; in front of "
-        "these\n; lines on both mail hosts, and restart both feeds.\n;[copy]\n");
+        "\n; clusterctl copy pair switches the copying of mail on. To name the other store here\n"
+        "; instead, remove the ; in front of these lines on both mail hosts.\n;[copy]\n");
     if (to != NULL) {
         fprintf(f, ";to = %s@%s:%u\n", to->store, to->name, COPY_PORT);
     } else {

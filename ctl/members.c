@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "ctl/lag_eta.h"
+#include "ctl/rpo.h"
 #include "ctl/status.h"
 
 static void columns(struct screen *s, const char *const *names, size_t n)
@@ -305,6 +306,7 @@ enum exit_code run_lag(struct ctl *c)
         json_array_append_new(shards, shard_json(v, shard));
     }
     json_object_set_new(shown.s.data, "shards", shards);
+    rpo_show_lag(v, &shown.s);
     if (nodes_shown < v->nodes_n) {
         screen_note(&shown.s, "%u more nodes: see -o json", v->nodes_n - nodes_shown);
     }

@@ -209,7 +209,8 @@ static void window_line(struct report *r, const struct store_sum *x)
 static void show_limits(struct report *r, const struct store_sums *sums)
 {
     screen_line(r->s,
-                "not covered: public and shared mailboxes, Sieve scripts, and folders that a "
+                "not covered: public mailboxes without a user ([copy] namespaces), Sieve scripts, "
+                "and folders that a "
                 "feed leaves out");
     json_object_set_new(r->s->data, "not_covered",
                         json_pack("[s, s, s, s]", "public_mailboxes", "shared_mailboxes",

@@ -84,36 +84,73 @@ static const char *worst_site(const struct rpo *r)
     return worst->site[0] != '\0' ? worst->site : "SITE";
 }
 
-/* Is all of the site's mail copied, but for what has just come? Every feed there must say so. */
-static bool copied(const struct cluster_view *v, const char *site, uint64_t *behind_ms)
+struct copy_progress rpo_progress(const struct cluster_view *v, const char *site, const char *store,
+                                  uint64_t bytes_left)
 {
-    bool under_way = false;
+    struct copy_progress p = {0};
     for (unsigned i = 0; i < v->feeds_n; i++) {
         const struct feed_view *f = &v->feeds[i];
-        if (strcmp(f->site, site) != 0) {
+        if (strcmp(f->site, site) != 0 || (store != NULL && strcmp(f->store, store) != 0)) {
             continue;
         }
         if (feed_view_silent(f) || f->copy_to[0] == '\0') {
-            return false;
+            return (struct copy_progress){0};
         }
         if (f->copy_since_ms != 0) {
             uint64_t ms = v->as_of_ms > f->copy_since_ms ? v->as_of_ms - f->copy_since_ms : 0;
-            *behind_ms = ms > *behind_ms ? ms : *behind_ms;
-            under_way = true;
+            p.behind_ms = ms > p.behind_ms ? ms : p.behind_ms;
+            p.under_way = true;
         }
+        p.on = true;
+        p.compares = p.compares || f->copy_unsure > 0;
+        p.users += f->copy_waiting;
+        p.bytes_per_s += f->copy_bytes_per_s;
     }
-    return under_way;
+    p.eta_known = p.under_way && p.bytes_per_s > 0;
+    p.eta_ms = p.eta_known ? bytes_left / p.bytes_per_s * 1000 : 0;
+    return p;
 }
 
-static bool all_copied(const struct cluster_view *v, const struct rpo *r, uint64_t *out_behind_ms)
+/* Over the sites that have mail which exists once. */
+static struct copy_progress slowest(const struct cluster_view *v, const struct rpo *r)
 {
-    *out_behind_ms = 0;
+    struct copy_progress all = {.on = true, .under_way = true};
     for (unsigned i = 0; i < r->n; i++) {
-        if (r->sites[i].sole_messages > 0 && !copied(v, r->sites[i].site, out_behind_ms)) {
-            return false;
+        const struct rpo_site *x = &r->sites[i];
+        struct copy_progress p = rpo_progress(v, x->site, NULL, x->sole_bytes);
+        if (x->sole_messages > 0) {
+            all.on = all.on && p.on;
+            all.under_way = all.under_way && p.under_way && !p.compares;
+            all.behind_ms = p.behind_ms > all.behind_ms ? p.behind_ms : all.behind_ms;
         }
     }
-    return true;
+    return all;
+}
+
+void rpo_show_lag(const struct cluster_view *v, struct screen *s)
+{
+    struct rpo r;
+    json_t *rows = json_array();
+    rpo_sum(v, &r);
+    for (unsigned i = 0; i < r.n; i++) {
+        const struct rpo_site *x = &r.sites[i];
+        struct copy_progress p = rpo_progress(v, x->site, NULL, x->sole_bytes);
+        char size[SPAN_TEXT_SIZE], behind[SPAN_TEXT_SIZE], eta[SPAN_TEXT_SIZE];
+        if (x->sole_messages > 0) {
+            screen_note(s,
+                        "mail of %s: %" PRIu64 " messages (%s) are not copied; %s behind, ETA %s",
+                        x->site, x->sole_messages, size_format(x->sole_bytes, size),
+                        p.under_way ? span_format(p.behind_ms, behind) : "?",
+                        p.eta_known ? span_format(p.eta_ms, eta) : "?");
+        }
+        json_array_append_new(
+            rows, json_pack("{s:o, s:o, s:o, s:o, s:o}", "site", json_text(x->site),
+                            "messages_left", json_count_or_null(r.whole, x->sole_messages),
+                            "bytes_left", json_count_or_null(r.whole, x->sole_bytes),
+                            "behind_seconds", json_seconds(p.under_way, p.behind_ms), "eta_seconds",
+                            json_seconds(p.eta_known, p.eta_ms)));
+    }
+    json_object_set_new(s->data, "mail", rows);
 }
 
 enum severity rpo_judge(const struct cluster_view *v, struct screen *s, char *text, size_t size)
@@ -121,17 +158,17 @@ enum severity rpo_judge(const struct cluster_view *v, struct screen *s, char *te
     struct rpo r;
     char bytes_text[SPAN_TEXT_SIZE], hint[200];
     char behind[SPAN_TEXT_SIZE];
-    uint64_t stores = 0, messages = 0, bytes = 0, behind_ms;
+    uint64_t stores = 0, messages = 0, bytes = 0;
     rpo_sum(v, &r);
     for (unsigned i = 0; i < r.n; i++) {
         stores += r.sites[i].stores;
         messages += r.sites[i].sole_messages;
         bytes += r.sites[i].sole_bytes;
     }
-    bool copying = messages > 0 && all_copied(v, &r, &behind_ms);
-    if (r.whole && copying && behind_ms <= COPIES_LATE_MS) {
+    struct copy_progress p = slowest(v, &r);
+    if (r.whole && messages > 0 && p.under_way && p.behind_ms <= COPIES_LATE_MS) {
         snprintf(text, size, "all mail is copied to another site; the copies are %s behind",
-                 span_format(behind_ms, behind));
+                 span_format(p.behind_ms, behind));
         return SEVERITY_OK;
     }
     if (messages > 0) {
@@ -139,11 +176,10 @@ enum severity rpo_judge(const struct cluster_view *v, struct screen *s, char *te
                  r.whole ? "" : "at least ", messages, messages == 1 ? "" : "s",
                  size_format(bytes, bytes_text), messages == 1 ? "s" : "");
         snprintf(hint, sizeof(hint),
-                 copying
-                     ? "wait until it is copied. clusterctl feed list shows how much is left, and "
-                       "clusterctl report lost-site %s lists this mail"
-                     : "let mailfeed copy the mail to another site: [copy] in mailfeed.conf. "
-                       "clusterctl report lost-site %s lists it",
+                 p.on ? "clusterctl copy status shows how far the copying is, and "
+                        "clusterctl report lost-site %s lists this mail"
+                      : "let mailfeed copy the mail to another site: clusterctl copy pair --plan. "
+                        "clusterctl report lost-site %s lists it",
                  worst_site(&r));
         screen_message(s, "MAIL_ONCE", SEVERITY_YELLOW, "", text, hint);
     } else if (r.whole && stores > 0) {

@@ -19,6 +19,21 @@ struct rpo {
     struct rpo_site sites[RPO_SITES_MAX];
 };
 
+/* What the feeds of a site, or of one of its stores, say of their copying. */
+struct copy_progress {
+    bool on;        /* all of them speak, and copy */
+    bool under_way; /* some mail is on its way, or has just arrived */
+    bool compares;  /* the mail that is left may be old: this may be a first copy */
+    uint64_t users, behind_ms, bytes_per_s;
+    bool eta_known;
+    uint64_t eta_ms;
+};
+
+/* store: NULL for all. */
+struct copy_progress rpo_progress(const struct cluster_view *v, const char *site, const char *store,
+                                  uint64_t bytes_left);
+/* A note for each site whose mail is not all copied, and "mail" in the data. */
+void rpo_show_lag(const struct cluster_view *v, struct screen *s);
 void rpo_sum(const struct cluster_view *v, struct rpo *out_r);
 /* Lines, and "rpo" in the data. */
 void rpo_show(const struct cluster_view *v, struct screen *s);

@@ -103,6 +103,20 @@ enum status store_sums_fetch(struct ctl *c, bool names, struct call_answer *a,
     return s;
 }
 
+struct store_sum store_sums_of(const struct store_sums *s, const char *store)
+{
+    struct store_sum all = {0};
+    for (unsigned i = 0; i < s->n; i++) {
+        if (strcmp(s->of[i].store, store) == 0) {
+            all.messages += s->of[i].messages;
+            all.bytes += s->of[i].bytes;
+            all.sole_messages += s->of[i].sole_messages;
+            all.sole_bytes += s->of[i].sole_bytes;
+        }
+    }
+    return all;
+}
+
 void store_sums_free(struct store_sums *s)
 {
     free(s->of);

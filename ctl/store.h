@@ -24,6 +24,8 @@ struct store_sums {
  * store_sums_free() after any result. */
 enum status store_sums_fetch(struct ctl *c, bool names, struct call_answer *a,
                              struct store_sums *out_s, enum exit_code *out_code);
+/* The messages and bytes of one store, over all shards. */
+struct store_sum store_sums_of(const struct store_sums *s, const char *store);
 void store_sums_free(struct store_sums *s);
 json_t *store_sum_json(const struct store_sum *s, uint64_t now_ms);
 /* "1.20s" or "?". */

@@ -8,6 +8,7 @@
 
 #include "proto/api.pb-c.h"
 
+#define COPY_PORT         7411u /* where a feed takes the mail of other stores */
 #define STORE_PREFIX_SIZE 64u
 #define STORE_USERS       64u
 

@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/must.h"
 #include "base/random.h"
+#include "node/bodies/dsync_state.h"
 #include "node/loop.h"
 
 static uint64_t now_ms(const struct copier *c)
@@ -18,14 +20,22 @@ static uint64_t now_ms(const struct copier *c)
 
 /* ---- who waits ---- */
 
+static enum copy_queue queue_of(const struct copy_user *u)
+{
+    if (u->dsync.size > 0 && !u->slow && u->mend.kind == MEND_NONE) {
+        return u->important ? COPY_SHORT_FIRST : COPY_SHORT;
+    }
+    return u->important ? COPY_LONG_FIRST : u->why == COPY_CHANGED ? COPY_LONG : COPY_UNSURE;
+}
+
 static void wait_until(struct copier *c, struct copy_user *u, uint64_t at_ms)
 {
     u->state = COPY_WAITS;
     u->not_before_ms = at_ms;
-    list_push_back(at_ms > now_ms(c) ? &c->resting : &c->waiting[u->why], &u->queue);
+    list_push_back(at_ms > now_ms(c) ? &c->resting : &c->waiting[queue_of(u)], &u->queue);
 }
 
-void copier_mark(struct copier *c, struct copy_user *u, enum copy_queue why)
+void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why)
 {
     if (!list_linked(&u->all)) {
         list_push_back(&c->all, &u->all);
@@ -42,6 +52,20 @@ void copier_mark(struct copier *c, struct copy_user *u, enum copy_queue why)
         list_remove(&u->queue);
         u->why = why;
         wait_until(c, u, u->not_before_ms);
+    }
+}
+
+static bool has_seen(const struct copy_user *u, uint64_t digest)
+{
+    return dsync_state_digest((struct bytes){u->dsync.data, u->dsync.size}) == digest;
+}
+
+void copier_mark_seen(struct copier *c, struct copy_user *u, uint64_t digest)
+{
+    if (u->state == COPY_RUNS) {
+        u->digest = digest;
+    } else if (!has_seen(u, digest)) {
+        copier_mark(c, u, COPY_CHANGED);
     }
 }
 
@@ -96,23 +120,38 @@ static void wake_rested(struct copier *c)
         struct copy_user *u = container_of(n, struct copy_user, queue);
         if (u->not_before_ms <= now_ms(c)) {
             list_remove(n);
-            list_push_back(&c->waiting[u->why], n);
+            list_push_back(&c->waiting[queue_of(u)], n);
         }
     }
 }
 
-/* One lane belongs to the users that were not compared since the start. The others are for new
- * mail first. */
-static struct copy_user *next_user(struct copier *c)
+static enum copy_queue first_waiting(const struct copier *c, enum copy_queue from)
 {
-    unsigned unknown = 0;
-    for (unsigned i = 0; i < c->lanes_n; i++) {
-        unknown += c->lanes[i].user != NULL && c->lanes[i].user->why == COPY_UNKNOWN;
+    while (from < COPY_QUEUES && list_empty(&c->waiting[from])) {
+        from++;
     }
-    enum copy_queue first = unknown == 0 ? COPY_UNKNOWN : COPY_CHANGED;
-    struct list *n = list_pop(&c->waiting[first]);
-    n = n != NULL ? n : list_pop(&c->waiting[first == COPY_UNKNOWN ? COPY_CHANGED : COPY_UNKNOWN]);
-    return n == NULL ? NULL : container_of(n, struct copy_user, queue);
+    return from;
+}
+
+/* COPY_QUEUES: no run may begin now. */
+static enum copy_queue next_queue(const struct copier *c)
+{
+    unsigned runs = 0, long_runs = 0;
+    for (unsigned i = 0; i < c->lanes_n; i++) {
+        runs += c->lanes[i].user != NULL;
+        long_runs += c->lanes[i].user != NULL && c->lanes[i].from >= COPY_LONG_FIRST;
+    }
+    /* Until the two stores are known to be apart, there is one run at a time. */
+    uint64_t runs_max = c->apart ? c->throttle.limits.runs : c->errand.phase == DSYNC_IDLE;
+    enum copy_queue any = first_waiting(c, 0), slow = first_waiting(c, COPY_LONG_FIRST);
+    if (runs >= runs_max || throttle_pauses(&c->throttle, now_ms(c))) {
+        return COPY_QUEUES;
+    }
+    if (long_runs == 0 && slow < COPY_QUEUES &&
+        (runs_max > 1 || any == slow || c->runs_total % 2)) {
+        return slow;
+    }
+    return any < COPY_LONG_FIRST || long_runs + 1 < runs_max ? any : COPY_QUEUES;
 }
 
 /* ---- the end of a run ---- */
@@ -144,7 +183,7 @@ static void say_not_copied(struct copier *c, const struct copy_user *u, enum mai
 
 static void user_copied(struct copier *c, struct copy_user *u, uint64_t took_ms, enum mail_end end)
 {
-    uint64_t rest_ms = took_ms * COPIER_REST;
+    uint64_t rest_ms = took_ms > COPIER_SHORT_MS ? (took_ms - COPIER_SHORT_MS) * COPIER_REST : 0;
     bool held = end == MAIL_END_HELD;
     u->not_before_ms = now_ms(c) + (rest_ms < COPIER_REST_MAX_MS ? rest_ms : COPIER_REST_MAX_MS);
     u->failures = 0;
@@ -160,7 +199,7 @@ static void user_copied(struct copier *c, struct copy_user *u, uint64_t took_ms,
     } else if (!u->missing) {
         trouble_clear(c->troubles, TROUBLE_COPY, u->name);
     }
-    if (u->again || end == MAIL_END_AGAIN) {
+    if (u->again || end == MAIL_END_AGAIN || (u->digest != 0 && !has_seen(u, u->digest))) {
         u->again = false;
         copier_mark(c, u, COPY_CHANGED);
     }
@@ -247,13 +286,22 @@ static void remove_probe(struct copier_lane *l)
     }
 }
 
-static void on_agreed(struct runner *runner)
+/* If deletions have begun to wait since the gate was asked, the record has told it to follow them. */
+static bool on_agreed(struct runner *runner)
 {
     struct copier_lane *l = container_of(runner, struct copier_lane, runner);
     l->user->again |= !l->copier->apart && l->user->mend.kind != MEND_NONE; /* not with a probe */
     l->copier->apart = true;
     remove_probe(l);
     l->copier->name_here(l->copier, runner->run.mailbox.name);
+    return runner->run.keeps || now_ms(l->copier) >= l->user->keeps_until_ms;
+}
+
+static void on_sent(struct runner *runner, size_t bytes)
+{
+    struct copier *c = container_of(runner, struct copier_lane, runner)->copier;
+    throttle_charge(&c->throttle, now_ms(c), bytes, dsync_take_cpu_us(&runner->relay.dsync));
+    relay_throttle(&runner->relay, throttle_pauses(&c->throttle, now_ms(c)));
 }
 
 static void on_over(struct runner *runner)
@@ -266,13 +314,14 @@ static void on_over(struct runner *runner)
     l->user = NULL;
     u->state = COPY_IDLE;
     c->runs_total++;
-    if (r->end == MAIL_END_NOT_HOME) {
+    if (r->end == MAIL_END_NOT_HOME || c->config->copy_store[0] == '\0') {
         copier_forget(c, u); /* its home copies it */
     } else if (r->end >= MAIL_END_FAILED) {
         user_failed(c, u, r->end, r->why);
     } else if (r->reached.kind != MEND_NONE) {
         user_mended(l, u);
     } else {
+        u->slow = u->dsync.size > 0 && now_ms(c) - r->started_ms > COPIER_SLOW_MS;
         keep_state(c, u, &runner->relay.dsync.state);
         user_copied(c, u, now_ms(c) - r->started_ms, r->end);
     }
@@ -303,8 +352,9 @@ static void dial(struct copier_lane *l)
 {
     struct copier *c = l->copier;
     uint64_t wait_ms;
-    if (lookup_start(&c->lookup, &c->loop->uv) != OK) {
-        return; /* later */
+    if (now_ms(c) >= c->lookup_after_ms) { /* the last addresses serve until the answer comes */
+        c->lookup_after_ms = now_ms(c) + COPIER_DIAL_MS;
+        (void)lookup_start(&c->lookup, &c->loop->uv);
     }
     const struct sockaddr *address =
         addresses_next(&c->lookup.addresses, c->tried, HANDSHAKE_MS_MAX, &wait_ms);
@@ -323,7 +373,7 @@ static void on_dialled(struct runner *runner, const char *why)
         c->tried = 0;
         c->unreachable[0] = '\0';
         trouble_clear(c->troubles, TROUBLE_COPY_FEED, "");
-    } else if (!c->stopping &&
+    } else if (!c->stopping && c->config->copy_store[0] != '\0' &&
                addresses_next(&c->lookup.addresses, ++c->tried, 0, &wait_ms) == NULL) {
         c->tried = 0;
         say_unreachable(c, why);
@@ -383,7 +433,8 @@ static void on_record(struct user_record *r, enum status status)
     if (u == NULL || status != OK || !c->settled || u->state != COPY_IDLE) {
         return;
     }
-    if (u->held ? c->held_messages == 0 : u->mend.kind != MEND_NONE) {
+    if (u->held ? c->held_messages == 0 && now_ms(c) >= u->keeps_until_ms
+                : u->mend.kind != MEND_NONE) {
         forget_state(c, u);
         copier_mark(c, u, COPY_CHANGED);
         return;
@@ -437,7 +488,10 @@ static void check_next(struct copier *c)
 
 static void begin_run(struct copier_lane *l, struct copy_user *u)
 {
-    struct run run = {.user = u->name, .state = &u->dsync, .mend = u->mend};
+    struct run run = {.user = u->name,
+                      .state = &u->dsync,
+                      .keeps = now_ms(l->copier) < u->keeps_until_ms,
+                      .mend = u->mend};
     if (!l->copier->apart) {
         struct random r;
         random_init_system(&r);
@@ -446,33 +500,65 @@ static void begin_run(struct copier_lane *l, struct copy_user *u)
     l->user = u;
     u->state = COPY_RUNS;
     u->again = false;
+    u->digest = 0;
     runner_start(&l->runner, &run);
 }
 
-/* Until the two stores are known to be apart, there is one run at a time. */
-static bool may_run(const struct copier *c, unsigned lane)
+static bool is_on(const struct copier *c)
 {
-    return c->config->names.separator != '\0' &&
-           (c->apart || (lane == 0 && c->errand.phase == DSYNC_IDLE));
+    return c->lanes_n > 0 && !c->stopping && c->config->copy_store[0] != '\0' &&
+           c->config->names.separator != '\0';
+}
+
+/* The lanes take turns, so that the copy's Dovecot has the time to prepare each one. */
+void copier_turn(struct copier *c)
+{
+    enum copy_queue from;
+    for (unsigned i = 0; is_on(c) && i < c->lanes_n && (from = next_queue(c)) < COPY_QUEUES; i++) {
+        struct copier_lane *l = &c->lanes[c->next_lane++ % c->lanes_n];
+        if (l->runner.state == RUNNER_READY) {
+            l->from = from;
+            begin_run(l, container_of(list_pop(&c->waiting[from]), struct copy_user, queue));
+        } else if (l->runner.state == RUNNER_CLOSED && now_ms(c) >= c->dial_after_ms) {
+            dial(l);
+        }
+    }
+}
+
+static void follow_time_of_day(struct copier *c)
+{
+    time_t now = (time_t)(clock_wall_ms(&clock_system) / 1000);
+    struct tm local = {0};
+    localtime_r(&now, &local);
+    c->throttle.limits = throttle_limits(c->config, (unsigned)(local.tm_hour * 60 + local.tm_min));
 }
 
 void copier_tick(struct copier *c)
 {
-    if (c->lanes_n == 0 || c->stopping) {
+    if (!is_on(c)) {
         return;
     }
+    follow_time_of_day(c);
     wake_rested(c);
     check_next(c);
     for (unsigned i = 0; i < c->lanes_n; i++) {
-        struct copier_lane *l = &c->lanes[i];
-        bool work =
-            !list_empty(&c->waiting[COPY_CHANGED]) || !list_empty(&c->waiting[COPY_UNKNOWN]);
-        runner_tick(&l->runner);
-        if (work && l->runner.state == RUNNER_READY && may_run(c, i)) {
-            begin_run(l, next_user(c));
-        } else if (work && l->runner.state == RUNNER_CLOSED && now_ms(c) >= c->dial_after_ms) {
-            dial(l);
+        struct runner *r = &c->lanes[i].runner;
+        runner_tick(r);
+        if (r->relay.throttled && !throttle_pauses(&c->throttle, now_ms(c))) {
+            relay_throttle(&r->relay, false);
         }
+    }
+}
+
+void copier_redial(struct copier *c)
+{
+    lookup_forget(&c->lookup);
+    must(lookup_init(&c->lookup, c->config->copy_address, on_found) == OK);
+    c->apart = false;
+    c->tried = 0;
+    trouble_clear(c->troubles, TROUBLE_COPY_FEED, "");
+    for (unsigned i = 0; i < c->lanes_n; i++) {
+        runner_hang_up(&c->lanes[i].runner, "the store has another partner");
     }
 }
 
@@ -481,7 +567,7 @@ void copier_tick(struct copier *c)
 enum status copier_start(struct copier *c)
 {
     static const struct runner_ops ops = {
-        .dialled = on_dialled, .agreed = on_agreed, .over = on_over};
+        .dialled = on_dialled, .agreed = on_agreed, .sent = on_sent, .over = on_over};
     must(lookup_init(&c->lookup, c->config->copy_address, on_found) == OK);
     for (int i = 0; i < COPY_QUEUES; i++) {
         list_init(&c->waiting[i]);
@@ -494,13 +580,13 @@ enum status copier_start(struct copier *c)
     c->check.page = on_page;
     c->check.done = on_record;
     c->check.arg = c;
-    c->lanes = calloc(c->config->copy_runs_max, sizeof(*c->lanes));
+    c->lanes = calloc(c->config->copy_limits.runs, sizeof(*c->lanes));
     if (c->lanes == NULL) {
         return STATUS_NO_MEMORY;
     }
     c->errand.ended = dsync_ignore;
     dsync_init(&c->errand, &c->loop->uv, c->config);
-    for (; c->lanes_n < c->config->copy_runs_max; c->lanes_n++) {
+    for (; c->lanes_n < c->config->copy_limits.runs; c->lanes_n++) {
         c->lanes[c->lanes_n].copier = c;
         runner_init(&c->lanes[c->lanes_n].runner, c->loop, c->config, c->uplink, &ops);
     }

@@ -1,7 +1,7 @@
 /* Copies the mail of the users who are at home in this store to the store of another site. A
- * handle; one in each feed whose configuration has `[copy] to`.
+ * handle; one in each feed whose store has a partner.
  *
- *   copier_mark   the feed has reported changes of a user -> the user waits
+ *   copier_mark   a message was delivered, or the feed has reported changes -> the user waits
  *   a lane        takes the next user, and makes one run (runner.h)
  *
  * A run brings everything that the copy lacks. So changes during a run lead to one more run, and no
@@ -12,8 +12,9 @@
  * needs only a few round trips then. After any failure the state is forgotten, and the next run
  * compares everything.
  *
- * When the feed starts it does not know what the copy lacks. So each user gets one run, in a lane
- * that new mail does not wait for.
+ * When the feed starts it does not know what the copy lacks. So each user gets one run. Such long
+ * runs always have one lane, and never all, so new mail does not wait for a first copy. Important
+ * users go first; otherwise the oldest change does. throttle.h has the limits for all runs.
  *
  * The exit code of a run proves nothing. So the copier also goes through all users, one after the
  * other, and asks the record whether their mail is at another site by now. A user whose mail is not
@@ -33,12 +34,15 @@
 #define MQ_NODE_BODIES_COPIER_H
 
 #include "node/bodies/runner.h"
+#include "node/bodies/throttle.h"
 #include "node/bodies/user_record.h"
 #include "node/local/feed_config.h"
 #include "node/local/trouble.h"
 #include "node/net/lookup.h"
 
 #define COPIER_REST             5u
+#define COPIER_SHORT_MS         250u /* so much of a run needs no rest */
+#define COPIER_SLOW_MS          2000u
 #define COPIER_REST_MAX_MS      10000u
 #define COPIER_PATIENCE_MIN_MS  1000u
 #define COPIER_PATIENCE_MAX_MS  300000u
@@ -52,13 +56,26 @@
 #define COPIER_TROUBLE_FAILURES 3u  /* of one user in a row: one may be a server that restarts */
 
 enum copy_state { COPY_IDLE, COPY_WAITS, COPY_RUNS };
-enum copy_queue { COPY_CHANGED, COPY_UNKNOWN /* not compared since the start */, COPY_QUEUES };
+/* In the order of their turns. A LONG run has no state, and may be a first copy. */
+enum copy_queue {
+    COPY_SHORT_FIRST,
+    COPY_SHORT,
+    COPY_LONG_FIRST,
+    COPY_LONG,
+    COPY_UNSURE,
+    COPY_QUEUES
+};
+enum copy_reason { COPY_CHANGED, COPY_UNKNOWN /* not compared since the start */ };
 
 struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     const char *name; /* borrowed */
     enum copy_state state;
-    enum copy_queue why;
-    bool again; /* changed during its run */
+    enum copy_reason why;
+    bool important;          /* set by the owner */
+    uint64_t keeps_until_ms; /* the same: until then the copy deletes nothing */
+    uint64_t digest;         /* of the last copier_mark_seen() during its run; 0: none */
+    bool slow;               /* its last run took long */
+    bool again;              /* changed during its run */
     unsigned failures;
     struct list queue;
     uint64_t since_ms;      /* of the oldest change that is not copied; 0: there is none */
@@ -74,7 +91,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
 struct copier_lane {
     struct runner runner;
     struct copier *copier;
-    struct copy_user *user;      /* of the run; NULL: there is none */
+    struct copy_user *user; /* of the run; NULL: there is none */
+    enum copy_queue from;
     struct copy_user *confirmed; /* whose mend `confirm` ends; NULL: it is not under way */
     struct client_request confirm;
 };
@@ -108,21 +126,29 @@ struct copier {
     unsigned lanes_n;
     struct list waiting[COPY_QUEUES], resting; /* resting: until not_before_ms */
     uint64_t runs_total, failed_total;
+    struct throttle throttle;
+    unsigned next_lane;
     uint64_t states_bytes;
     unsigned tried; /* addresses of the other feed, in this round */
-    uint64_t dial_after_ms;
+    uint64_t dial_after_ms, lookup_after_ms;
     char unreachable[RELAY_TEXT_MAX + 1]; /* why no lane gets a connection; empty: one has */
     bool stopping;
 };
 
 /* NO_MEMORY: nothing is open. */
 enum status copier_start(struct copier *c);
-void copier_mark(struct copier *c, struct copy_user *u, enum copy_queue why);
+void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why);
+/* The same for COPY_CHANGED, unless a run sees the user like that (dsync_state.h). */
+void copier_mark_seen(struct copier *c, struct copy_user *u, uint64_t digest);
+/* The partner in the configuration has changed. The owner forgets or marks its users. */
+void copier_redial(struct copier *c);
 /* An administrator may have ordered something for this user. */
 void copier_touch(struct copier *c, struct copy_user *u);
 /* The user is gone from this host, or is at home elsewhere. */
 void copier_forget(struct copier *c, struct copy_user *u);
-/* To be called often: begins what may begin, ends what takes too long. */
+/* In each turn of the loop: begins the runs that may begin. */
+void copier_turn(struct copier *c);
+/* To be called often: for all that waits for a time. */
 void copier_tick(struct copier *c);
 /* Ends all runs. The memory stays until the loop has run out. */
 void copier_stop(struct copier *c);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/must.h"
@@ -120,6 +121,19 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         settle(d, DSYNC_OK, "");
         end_run(d, true);
     }
+}
+
+/* Any process may read this clock of another one. */
+uint64_t dsync_take_cpu_us(struct dsync *d)
+{
+    clockid_t clock;
+    struct timespec used;
+    uint64_t before_us = d->peer_cpu_us;
+    if (d->peer > 0 && clock_getcpuclockid(d->peer, &clock) == 0 &&
+        clock_gettime(clock, &used) == 0) {
+        d->peer_cpu_us = (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
+    }
+    return d->peer_cpu_us > before_us ? d->peer_cpu_us - before_us : 0;
 }
 
 void dsync_pause(struct dsync *d)
@@ -240,6 +254,10 @@ static void open_stream(struct dsync *d, int fd, size_t size)
         return;
     }
     if (d->task != DSYNC_COPY) {
+        struct ucred peer = {0};
+        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
+        d->peer = peer.pid;
+        (void)dsync_take_cpu_us(d);
         d->phase = DSYNC_AWAITS_BOTH;
     } else {
         await_stream(d);
@@ -384,6 +402,14 @@ enum status dsync_start_raise(struct dsync *d, const char *user, const char *mai
     struct dsync_mailbox m = {.uidnext = uidnext, .modseq = modseq};
     size_t n = (size_t)snprintf(m.name, sizeof(m.name), "%s", mailbox);
     return n >= sizeof(m.name) ? STATUS_TOO_BIG : dsync_start(d, DSYNC_RAISE, user, &m, NULL);
+}
+
+void dsync_prepare(struct dsync *d)
+{
+    struct dsync_order order = {.task = DSYNC_CONNECT};
+    if (d->phase == DSYNC_IDLE && d->worker >= 0) {
+        (void)send(d->worker, &order, sizeof(order), MSG_NOSIGNAL | MSG_DONTWAIT);
+    }
 }
 
 void dsync_init(struct dsync *d, uv_loop_t *loop, const struct feed_config *config)

@@ -58,6 +58,8 @@ struct dsync {
     enum dsync_task task;
     bool paused, canceled;
     int worker; /* the socket to it; -1: none */
+    pid_t peer; /* Dovecot's process at the stream */
+    uint64_t peer_cpu_us;
     unsigned handles;
     uv_poll_t word; /* from the worker */
     uv_pipe_t stream;
@@ -83,6 +85,10 @@ enum status dsync_start_home(struct dsync *d, const char *user, struct bytes sta
 /* DSYNC_RAISE. */
 enum status dsync_start_raise(struct dsync *d, const char *user, const char *mailbox,
                               uint32_t uidnext, uint64_t modseq);
+/* Between two runs: Dovecot starts its process now, so that the next run need not wait for it. */
+void dsync_prepare(struct dsync *d);
+/* At home, in data(): the processor time of Dovecot since the last call, or since opened(). */
+uint64_t dsync_take_cpu_us(struct dsync *d);
 /* FULL while DSYNC_QUEUE_MAX bytes wait. One call may bring more, such as a list that the brake has
  * filled up (brake.h). CLOSED: Dovecot reads no more, or dsync_finish() was called. */
 enum status dsync_write(struct dsync *d, const void *data, size_t size);

@@ -39,6 +39,8 @@ struct gate_session {
     bool diverged;                 /* this store has mail that the home never had */
     bool moved;                    /* the user had another home before */
     char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
+    bool keeps;                    /* the home wants nothing deleted yet */
+    bool continues;                /* the run has a state */
     struct uuid probe;
     struct mend_progress mend;
     struct mend_scan scan;
@@ -90,10 +92,11 @@ static void session_over(struct gate_session *s, enum mail_end end, const char *
                  why);
     }
     if (ran) {
-        g->copied(g, s->user);
+        g->copied(g, s->user, s->mend.kind != MEND_NONE);
     }
     if (s->connected) {
         relay_end(&s->relay, end, why);
+        dsync_prepare(&s->relay.dsync);
     } else {
         maybe_free(s);
     }
@@ -216,17 +219,22 @@ bool gate_admits(const struct feed_config *c, const struct tls_identity *who)
 }
 
 /* Does the home lack messages that the copy has? Of mail that is new at home, the copy may be the
- * first to report it. Then there are not more than numbers that the home has not reported. */
-static bool home_lacks(const Mq__QueryResult *r, const Mq__Mailbox *m, const Mq__StoreCursor *home)
+ * first to report it. Then there are not more than numbers that the home has not reported.
+ * But the home may also have deleted a message between its run and its report. A run that continues
+ * the last one may repeat this, because it deletes only what the home names. */
+static bool home_lacks(const Mq__QueryResult *r, const Mq__Mailbox *m, const Mq__StoreCursor *home,
+                       bool continues)
 {
     uint64_t lacks = m->messages - home->messages;
     uint32_t unreported = m->uidnext > home->uidnext ? m->uidnext - home->uidnext : 0;
-    bool never_had = r->home->generation > 1 && !home->in_progress && lacks > unreported;
+    bool never_had =
+        !continues && r->home->generation > 1 && !home->in_progress && lacks > unreported;
     return home->missing_ms != 0 &&
            (never_had || home->missing_ms + GATE_LACKS_MS_MAX < r->applied_ms);
 }
 
-enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy)
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
+                         bool continues)
 {
     if (r->home == NULL) {
         return MAIL_END_NO_HOME;
@@ -240,7 +248,8 @@ enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char 
         const Mq__StoreCursor *at_home = user_record_store(m, home);
         const Mq__StoreCursor *here = user_record_store(m, copy);
         bool held = m->held_messages > 0; /* the home lacks these, rightly */
-        bool lacks = at_home != NULL && here != NULL && !held && home_lacks(r, m, at_home);
+        bool lacks =
+            at_home != NULL && here != NULL && !held && home_lacks(r, m, at_home, continues);
         if (lacks || (here != NULL && here->diverged > 0)) {
             return MAIL_END_DIVERGED;
         }
@@ -292,7 +301,7 @@ static void open_dovecot(struct gate_session *s, enum mail_way way)
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct gate_session *s = r->arg;
-    s->end = gate_judge(result, s->home, s->gate->config->store);
+    s->end = gate_judge(result, s->home, s->gate->config->store, s->continues);
     if (s->end == MAIL_END_DIVERGED) { /* new mail is copied all the same, and nothing deleted */
         s->diverged = true;
         s->end = MAIL_END_DONE;
@@ -316,7 +325,7 @@ static void ask_record(struct gate_session *s)
 {
     s->known_n = 0;
     s->diverged = false;
-    s->scan = (struct mend_scan){.home = s->home, .copy = s->gate->config->store};
+    s->scan = (struct mend_scan){.home = s->home, .copy = s->gate->config->store, .held = s->keeps};
     s->state = GATE_ASKS;
     user_record_ask(&s->record);
 }
@@ -426,6 +435,8 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
         snprintf(s->user, sizeof(s->user), "%s", m->user);
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
         s->mend = mend_decode(m->mend);
+        s->keeps = m->keeps;
+        s->continues = m->continues;
     }
     mq__mail_begin__free_unpacked(m, NULL);
     if (!valid) {
@@ -533,7 +544,7 @@ static void on_ready(struct connection *c)
 {
     struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
     if (!gate_admits(s->gate->config, tls_peer(c->tls))) {
-        connection_close(c, STATUS_DENIED, "%s is no mail host of store %s, which [copy] to names",
+        connection_close(c, STATUS_DENIED, "%s is no mail host of the partner of this store (%s)",
                          tls_peer(c->tls)->name, s->gate->config->copy_store);
         return;
     }
@@ -645,6 +656,9 @@ enum status gate_start(struct gate *g, struct error *e)
     g->acceptor.take = on_accept;
     g->acceptor.arg = g;
     enum status s = acceptor_open_text(&g->acceptor, &g->loop->uv, g->config->copy_listen, e);
+    if (s != OK) {
+        acceptor_close(&g->acceptor);
+    }
     return s == OK ? OK : error_prefix(e, "[copy] listen");
 }
 
@@ -667,14 +681,19 @@ bool gate_clear(struct gate *g, const char *user)
     return clear;
 }
 
-void gate_stop(struct gate *g)
+void gate_hang_up(struct gate *g)
 {
     if (g->acceptor.open) {
-        acceptor_close(&g->acceptor);
         list_each_safe(n, &g->sessions)
         {
             struct gate_session *s = container_of(n, struct gate_session, link);
-            connection_close(&s->relay.connection, STATUS_CLOSED, "stopping");
+            connection_close(&s->relay.connection, STATUS_CLOSED, "copying ends");
         }
     }
+}
+
+void gate_stop(struct gate *g)
+{
+    gate_hang_up(g);
+    acceptor_close(&g->acceptor);
 }

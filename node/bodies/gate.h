@@ -1,5 +1,5 @@
 /* Lets the feeds of other stores copy mail into this one. A handle; one in each feed whose
- * configuration has `[copy] listen`.
+ * store has a partner.
  *
  *   a connection    of another mail host, for one run after the other
  *   BEGIN           The gate asks the cluster for the user's mailboxes, and decides (gate_judge).
@@ -38,7 +38,8 @@ struct gate {
     const struct feed_config *config;
     struct tls_context *const *tls;
     struct uplink *uplink;
-    void (*copied)(struct gate *g, const char *user); /* something may have changed here */
+    /* Something may have changed here. mended: also what made the last look fail. */
+    void (*copied)(struct gate *g, const char *user, bool mended);
     /* Does the record know what this store had when its feed started? */
     bool (*reported)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
@@ -55,15 +56,18 @@ struct gate {
 enum status gate_start(struct gate *g, struct error *e);
 /* Ends all runs of this user. true: there is none left. */
 bool gate_clear(struct gate *g, const char *user);
+/* Ends all connections. */
+void gate_hang_up(struct gate *g);
 /* The memory stays until the loop has run out. */
 void gate_stop(struct gate *g);
 
-/* Only hosts of the store that `[copy] to` names may copy mail here. Any host of a user's site can
+/* Only hosts of this store's partner may copy mail here. Any host of a user's site can
  * become the home of a user who has none (storage/apply_home.c), so the record alone is not enough.
  * Pure. */
 bool gate_admits(const struct feed_config *c, const struct tls_identity *who);
 /* May the store `home` write the mail of the user whose mailboxes are `r` to the store `copy`?
- * MAIL_END_DONE: yes. DIVERGED: yes, but the copy has mail that the home never had. Pure. */
-enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy);
+ * MAIL_END_DONE: yes. DIVERGED: yes, but the copy has mail that the home never had. continues: the run has a state. Pure. */
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
+                         bool continues);
 
 #endif

@@ -24,9 +24,19 @@ enum status relay_take(struct relay *r, struct bytes data)
     return s == STATUS_CLOSED ? OK : s; /* Dovecot often closes first; how it ended follows */
 }
 
+void relay_throttle(struct relay *r, bool on)
+{
+    r->throttled = on;
+    if (on) {
+        dsync_pause(&r->dsync);
+    } else if (connection_queued(&r->connection) <= RELAY_QUEUED_MAX) {
+        dsync_resume(&r->dsync);
+    }
+}
+
 void relay_connection_drained(struct relay *r)
 {
-    dsync_resume(&r->dsync);
+    relay_throttle(r, r->throttled);
 }
 
 void relay_dsync_drained(struct relay *r)

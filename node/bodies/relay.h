@@ -21,6 +21,7 @@
 struct relay {
     struct connection connection;
     struct dsync dsync;
+    bool throttled;
 };
 
 /* out_bytes_max of the connection. */
@@ -36,6 +37,8 @@ void relay_send(struct relay *r, struct bytes data);
 /* BUSY: Dovecot takes no more for now. The frame stays with the connection, as connection_ops.frame
  * has it, until dsync has drained. */
 enum status relay_take(struct relay *r, struct bytes data);
+/* Nothing is read from Dovecot while this is on. */
+void relay_throttle(struct relay *r, bool on);
 /* struct connection_ops.drained, and dsync.drained. */
 void relay_connection_drained(struct relay *r);
 void relay_dsync_drained(struct relay *r);

@@ -100,6 +100,7 @@ static void on_data(struct dsync *d, const uint8_t *data, size_t size)
 {
     if (runner_of(d)->state == RUNNER_RUNS) {
         relay_send(&runner_of(d)->relay, (struct bytes){data, size});
+        runner_of(d)->ops->sent(runner_of(d), size);
     }
 }
 
@@ -149,6 +150,8 @@ static void ask_gate(struct runner *r)
     mend_encode(&r->run.mend, &mend);
     m.user = (char *)(uintptr_t)r->run.user;
     m.mend = &mend;
+    m.continues = r->run.state->size > 0 && r->run.mend.kind == MEND_NONE;
+    m.keeps = r->run.keeps;
     m.probe = (ProtobufCBinaryData){sizeof(r->run.probe), r->run.probe.bytes};
     enter(r, RUNNER_ASKS);
     relay_begin(&r->relay, &m);
@@ -185,8 +188,7 @@ static enum status take_begin(struct runner *r, struct bytes header)
     if (!valid) {
         return STATUS_MALFORMED;
     }
-    r->ops->agreed(r);
-    enum status s = start_dsync(r);
+    enum status s = r->ops->agreed(r) ? start_dsync(r) : STATUS_CANCELED;
     enter(r, RUNNER_OPENS);
     if (s != OK) {
         r->relay.dsync.end = DSYNC_FAILED;

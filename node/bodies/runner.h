@@ -31,6 +31,7 @@ struct run {
     const char *user;           /* borrowed, as the state */
     const struct buffer *state; /* of the last run; may be empty */
     struct uuid probe;          /* not zero: a folder with this GUID is made first */
+    bool keeps;                 /* the copy must delete nothing yet */
     struct mend_progress mend;
     /* For over(). A good run to the copy has its state in relay.dsync. */
     struct mend_progress reached; /* MEND_NONE: the gate did not take part in it */
@@ -46,8 +47,10 @@ struct runner;
 struct runner_ops {
     /* why NULL: the runner is READY. */
     void (*dialled)(struct runner *r, const char *why);
-    /* The gate has agreed. The owner turns the name of run.mailbox into that of this host. */
-    void (*agreed)(struct runner *r);
+    /* The gate has agreed. The owner turns the name of run.mailbox into that of this host. false:
+     * the run must not begin. */
+    bool (*agreed)(struct runner *r);
+    void (*sent)(struct runner *r, size_t bytes);
     void (*over)(struct runner *r);
 };
 

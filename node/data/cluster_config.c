@@ -75,6 +75,7 @@ static void put_in_force(struct cluster_config *own, const struct cluster_settin
                             .level = (uint32_t)s->feature_level};
     own->level = t.level > own->level ? t.level : own->level;
     own->user_shards = s->user_shards;
+    own->copy_to = s->copy_to;
     host_tune(own->self->host, &t);
 }
 

@@ -29,7 +29,8 @@ struct cluster_config {
     uint64_t looked_ms;
     uint32_t level;                  /* the cluster's feature level, as far as this node has read */
     struct setting_list user_shards; /* node/data/user_rule.h */
-    char problem[200];               /* about a setting that could not be taken; empty = none */
+    struct setting_list copy_to;
+    char problem[200]; /* about a setting that could not be taken; empty = none */
 };
 
 /* self->config still holds what the file says. It is copied before settings replace it. */

@@ -58,7 +58,7 @@ static void take_space_setting(struct dovecot_settings *s, const char *key, cons
 {
     if (is(key, "type")) {
         s->space.is_private = is(value, "private");
-        s->facts.traits |= is(value, "public") ? STORE_PUBLIC : 0;
+        s->space.is_public = is(value, "public");
     } else if (is(key, "alias_for")) {
         s->space.is_private = false; /* the same mail has another name already */
     } else if (is(key, "inbox")) {
@@ -118,6 +118,19 @@ static void open_section(struct dovecot_settings *s, const char *name)
     }
 }
 
+static bool is_copied(const struct dovecot_settings *s)
+{
+    size_t n = strlen(s->space.prefix);
+    for (unsigned i = 0; s->copied != NULL && i < s->copied->n; i++) {
+        const char *item = s->copied->items[i];
+        if (strncmp(item, s->space.prefix, n) == 0 &&
+            item[n] == (s->space.is_public ? '=' : '\0')) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void close_section(struct dovecot_settings *s)
 {
     if (is(section(s), "namespace") && s->space.inbox) {
@@ -125,8 +138,9 @@ static void close_section(struct dovecot_settings *s)
         memcpy(s->facts.prefix, s->space.prefix, sizeof(s->facts.prefix));
         /* Dovecot 2.4 copies the INBOX wherever it is. */
         s->facts.traits |= s->space.apart && s->facts.version == 203 ? STORE_INBOX_APART : 0;
-    } else if (is(section(s), "namespace") && s->space.is_private && s->space.apart) {
-        s->facts.traits |= STORE_APART;
+    } else if (is(section(s), "namespace") && !is_copied(s)) {
+        s->facts.traits |= s->space.is_private && s->space.apart ? STORE_APART : 0;
+        s->facts.traits |= s->space.is_public ? STORE_PUBLIC : 0;
     }
     s->depth -= s->depth > 0;
 }

@@ -6,18 +6,20 @@
 #ifndef MQ_NODE_FEED_DOVECOT_SETTINGS_H
 #define MQ_NODE_FEED_DOVECOT_SETTINGS_H
 
+#include "base/settings.h"
 #include "proto/store_facts.h"
 
 #define SETTINGS_DEPTH     8u
 #define SETTINGS_WORD_SIZE 32u
 
 struct dovecot_settings {
+    const struct setting_list *copied; /* [copy] namespaces; borrowed, may be NULL */
     struct store_facts facts;
     char sections[SETTINGS_DEPTH][SETTINGS_WORD_SIZE]; /* those that are open: `namespace` */
     unsigned depth;
     bool maildir; /* and its layout: there a dot separates folders on the disk */
     struct {
-        bool is_private, inbox, apart;
+        bool is_private, is_public, inbox, apart;
         char separator;
         char prefix[STORE_PREFIX_SIZE];
     } space; /* the namespace at hand */

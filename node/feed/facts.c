@@ -88,6 +88,7 @@ void facts_look(struct facts *f, struct roster *roster, uint32_t sweep)
         return; /* the last look still waits for Dovecot */
     }
     memset(&f->settings, 0, sizeof(f->settings));
+    f->settings.copied = &f->config->copy_namespaces;
     f->user = NULL;
     f->child.output = on_output;
     f->child.ended = on_ended;

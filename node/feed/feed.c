@@ -51,8 +51,7 @@ static void enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms)
     list_push_back(delay_ms == 0 ? lane_of(f, u) : &f->delayed, &u->queue);
 }
 
-/* Not before its patience ends. */
-static void enqueue_patiently(struct feed *f, struct feed_user *u, uint64_t delay_ms)
+void feed_enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms)
 {
     uint64_t now = now_ms(f);
     uint64_t wait_ms = u->patient_until_ms > now ? u->patient_until_ms - now : 0;
@@ -62,7 +61,7 @@ static void enqueue_patiently(struct feed *f, struct feed_user *u, uint64_t dela
 static void sweep_dirty(struct sweep *s, struct feed_user *u)
 {
     struct feed *f = s->arg;
-    enqueue_patiently(f, u, 0);
+    feed_enqueue(f, u, 0);
 }
 
 /* ---- hints ---- */
@@ -72,15 +71,14 @@ void feed_take_hint(struct feed *f, const char *name, enum user_hint hint)
 {
     struct feed_user *u = f->state != FEED_RUNS ? NULL : roster_find(&f->roster, name);
     f->counters.hints++;
-    if (u != NULL) {
+    if (u != NULL && !feed_copy_hinted(f, u, hint)) {
         hinted_add(&f->hinted, u, hint);
-        feed_copy_hinted(f, u, hint);
     }
 }
 
 static void visit_hinted(struct hinted *h, struct feed_user *u)
 {
-    enqueue_patiently(h->arg, u, 0);
+    feed_enqueue(h->arg, u, 0);
 }
 
 static void looked_at_hinted(struct hinted *h)
@@ -288,7 +286,7 @@ static void visit_done(struct visit *v)
     f->counters.cpu_us += v->cpu_us;
     budget_charge(&f->budget, now_ms(f), v->cpu_us, 1, visit_in_vain(v) ? 0 : 1);
     if (again && u->state == USER_IDLE) {
-        enqueue_patiently(f, u, patience_ms(u->left_over_n)); /* not at once: it may move on */
+        feed_enqueue(f, u, patience_ms(u->left_over_n)); /* not at once: it may move on */
     }
     if (f->state != FEED_RUNS) {
         next_stop_step(f);
@@ -319,6 +317,8 @@ static void run_visit(struct feed *f, enum turn_lane lane)
     memset(&slot->visit, 0, sizeof(slot->visit));
     slot->visit.done = visit_done;
     slot->visit.arg = slot;
+    slot->visit.dovecot = u->expects_mail ? &slot->dovecot : NULL;
+    u->expects_mail = false;
     slot->visit.started_ms = now_ms(f);
     slot->used = true;
     slot->lane = lane;
@@ -538,9 +538,9 @@ static void on_event(struct uplink *u, const Mq__Event *event)
     }
 }
 
-static void on_hint(struct hints *h, const char *user)
+static void on_hint(struct hints *h, const struct hint *hint)
 {
-    feed_take_hint(h->arg, user, HINT_EVENT);
+    feed_take_hint(h->arg, hint->user, hint->delivery ? HINT_MAIL : HINT_EVENT);
 }
 
 /* ---- the end ---- */
@@ -670,7 +670,7 @@ static void on_signal(void *arg, int number)
 }
 
 const struct loop_ops feed_loop_ops = {
-    .flush = connection_flush_all, .tick = on_tick, .signal = on_signal};
+    .turn = feed_copy_turn, .flush = connection_flush_all, .tick = on_tick, .signal = on_signal};
 
 /* ---- the start ---- */
 

@@ -40,6 +40,8 @@
 #define FEED_AGAIN_MAX_MS 5000u
 #define FEED_DOVECOT_MS   1000u /* between two tries while Dovecot does not answer */
 #define FEED_REST_MIN_MS  100u  /* from the end of a sweep to the next */
+#define FEED_QUICK_MS     200u  /* until a quick visit; the copying goes first */
+#define FEED_MISLED_MAX   2u
 #define FEED_ONCE_TRIES   3u
 #define FEED_TROUBLE_FAILURES \
     2u /* of one user in a row, then it is a trouble: one may be a server that restarts */
@@ -55,6 +57,7 @@ enum feed_state {
 
 struct feed_slot {
     struct visit visit;
+    struct dsync dovecot; /* for quick visits, once the copier has started */
     struct feed *feed;
     bool used;
     enum turn_lane lane;
@@ -76,6 +79,7 @@ struct feed {
     struct budget budget;
     struct stuck stuck;
     struct queue_set queues;
+    char partner[SETTING_ITEM_MAX]; /* STORE@host:port, as it is in use; empty: none */
     struct copier copier;
     struct gate gate;
     struct takeover takeover;
@@ -109,10 +113,14 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
 extern const struct loop_ops feed_loop_ops;
 void feed_stop(struct feed *f);
 void feed_take_hint(struct feed *f, const char *user, enum user_hint hint);
+/* The user is visited after this time, or when its patience ends. */
+void feed_enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms);
 /* feed_copy.c: the copying of mail. */
 enum status feed_copy_start(struct feed *f, struct error *e);
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v);
-void feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint);
+/* true: this has dealt with the hint. */
+bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint);
+void feed_copy_turn(void *feed);
 void feed_copy_tick(struct feed *f);
 void feed_copy_stop(struct feed *f);
 void feed_copy_deinit(struct feed *f);

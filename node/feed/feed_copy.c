@@ -1,26 +1,57 @@
-/* Joins the copier and the gate (node/bodies/) with the feed. A user is copied after a visit has
- * reported the changes, so that the record knows what the home has before the copy gets it. */
+/* Joins the copier and the gate (node/bodies/) with the feed. A delivered message is copied at once.
+ * Any other change may be a deletion, so a visit judges and reports it first. */
 #include "node/feed/feed.h"
+
+#include <string.h>
+
+#include "base/cluster_settings.h"
+#include "base/log_line.h"
+
+static bool copies(const struct feed *f)
+{
+    return f->config.copy_store[0] != '\0' && f->copier.lanes_n > 0 && f->state == FEED_RUNS;
+}
+
+static void mark(struct feed *f, struct feed_user *u, enum copy_reason why)
+{
+    u->copy.important = user_filter_matches(&f->config.important_users, u->name);
+    copier_mark(&f->copier, &u->copy, why);
+}
 
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v)
 {
-    if (f->config.copy_to[0] == '\0' || f->once || f->state != FEED_RUNS) {
+    if (!copies(f)) {
         return;
     }
+    u->misled = v->reported ? 0 : u->misled + (v->dovecot != NULL);
     if (v->end == VISIT_UNKNOWN_USER || !u->leads) {
         copier_forget(&f->copier, &u->copy);
-    } else if (v->reported) {
-        copier_mark(&f->copier, &u->copy, COPY_CHANGED);
-    } else if (v->first) {
-        copier_mark(&f->copier, &u->copy, COPY_UNKNOWN);
+    } else if (v->reported && v->digest != 0) {
+        copier_mark_seen(&f->copier, &u->copy, v->digest);
+    } else if (v->reported || v->first) {
+        mark(f, u, v->first ? COPY_UNKNOWN : COPY_CHANGED);
     }
 }
 
-void feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
+static void visit_quickly(struct feed *f, struct feed_user *u)
 {
-    if (f->copier.lanes_n > 0 && hint == HINT_TOUCH) {
+    u->expects_mail = true;
+    feed_enqueue(f, u, FEED_QUICK_MS);
+}
+
+/* Anyone on this host may send hints. After false ones a user's hints pass the budget again. */
+bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
+{
+    if (copies(f) && hint == HINT_TOUCH) {
         copier_touch(&f->copier, &u->copy);
     }
+    if (!copies(f) || hint != HINT_MAIL || !u->leads || u->failures > 0 ||
+        u->misled >= FEED_MISLED_MAX) {
+        return false;
+    }
+    mark(f, u, COPY_CHANGED);
+    visit_quickly(f, u);
+    return true;
 }
 
 static void on_suspect(struct copier *c, struct copy_user *u)
@@ -50,9 +81,15 @@ static void on_restored(struct copier *c, struct copy_user *copy)
     feed_take_hint(c->arg, u->name, HINT_TOUCH);
 }
 
-static void on_copied(struct gate *g, const char *user)
+static void on_copied(struct gate *g, const char *user, bool mended)
 {
-    feed_take_hint(g->arg, user, HINT_EVENT);
+    struct feed *f = g->arg;
+    struct feed_user *u = roster_find(&f->roster, user);
+    if (mended) {
+        feed_take_hint(f, user, HINT_TOUCH);
+    } else if (u != NULL && copies(f)) {
+        visit_quickly(f, u);
+    }
 }
 
 /* An unfinished first sweep knows nothing. Later changes may be unreported for a moment. */
@@ -72,6 +109,52 @@ static void on_taken(struct takeover *t, const char *user)
         u->leads = true;
     }
     feed_take_hint(f, user, HINT_EVENT);
+}
+
+/* ---- the partner ---- */
+
+/* The copier and the gate stay from the first partner on. */
+static enum status open_ends(struct feed *f, struct error *e)
+{
+    if (f->copier.lanes_n == 0) {
+        if (copier_start(&f->copier) != OK) {
+            return error_set(e, STATUS_NO_MEMORY, "out of memory");
+        }
+        for (uint64_t i = 0; i < f->config.imap_children_max; i++) {
+            dsync_init(&f->slots[i].dovecot, f->loop, &f->config);
+        }
+    }
+    return f->gate.acceptor.open ? OK : gate_start(&f->gate, e);
+}
+
+static void begin_again(void *arg, struct feed_user *u)
+{
+    struct feed *f = arg;
+    copier_forget(&f->copier, &u->copy);
+    if (copies(f) && u->leads) {
+        mark(f, u, COPY_UNKNOWN);
+    }
+}
+
+/* The cluster may switch copying off, but it cannot replace a partner that the file names. */
+static void on_partner(void *arg, const char *to)
+{
+    struct feed *f = arg;
+    struct error e = {0};
+    to = strcmp(to, COPY_OFF) == 0 ? "" : f->config.copy_to[0] != '\0' ? f->config.copy_to : to;
+    if (f->state != FEED_RUNS || strlen(to) >= sizeof(f->partner)) {
+        return;
+    }
+    if (feed_config_pair(&f->config, to) && open_ends(f, &e) != OK) {
+        log_error("event=copy.not_started why=\"%s\" then=\"it is tried again\"", e.text);
+    }
+    if (strcmp(f->partner, to) != 0 && f->copier.lanes_n > 0) {
+        log_info("event=copy.partner to=\"%s\"", to);
+        snprintf(f->partner, sizeof(f->partner), "%s", to);
+        gate_hang_up(&f->gate);
+        copier_redial(&f->copier);
+        roster_each(&f->roster, begin_again, f);
+    }
 }
 
 enum status feed_copy_start(struct feed *f, struct error *e)
@@ -95,13 +178,18 @@ enum status feed_copy_start(struct feed *f, struct error *e)
                                     .positions = &f->positions,
                                     .taken = on_taken,
                                     .arg = f};
-    if (f->once) {
+    if (f->once || !f->config.dovecot) {
         return OK;
     }
-    if (f->config.copy_to[0] != '\0' && copier_start(&f->copier) != OK) {
-        return error_set(e, STATUS_NO_MEMORY, "out of memory");
-    }
-    return f->config.copy_listen[0] != '\0' ? gate_start(&f->gate, e) : OK;
+    f->status.throttle = &f->copier.throttle;
+    f->status.partner = on_partner;
+    memcpy(f->partner, f->config.copy_to, sizeof(f->partner));
+    return f->partner[0] != '\0' ? open_ends(f, e) : OK;
+}
+
+void feed_copy_turn(void *feed)
+{
+    copier_turn(&((struct feed *)feed)->copier);
 }
 
 void feed_copy_tick(struct feed *f)
@@ -117,6 +205,9 @@ void feed_copy_stop(struct feed *f)
     takeover_stop(&f->takeover);
     copier_stop(&f->copier);
     gate_stop(&f->gate);
+    for (uint64_t i = 0; f->copier.lanes_n > 0 && i < f->config.imap_children_max; i++) {
+        dsync_close(&f->slots[i].dovecot, dsync_ignore);
+    }
 }
 
 void feed_copy_deinit(struct feed *f)

@@ -9,7 +9,7 @@
 
 struct sums {
     uint64_t pending, mailboxes, oldest_ms;
-    uint64_t copies, copies_oldest_ms, now_ms;
+    uint64_t copies, unsure, copies_oldest_ms, now_ms;
 };
 
 static void take_oldest(uint64_t *oldest_ms, uint64_t at_ms)
@@ -24,6 +24,7 @@ static void count_copies(struct sums *n, const struct copy_user *u)
 {
     bool settles = u->copied_ms != 0 && n->now_ms < u->copied_ms + FEED_STATUS_COPIED_MS;
     n->copies += u->since_ms != 0;
+    n->unsure += u->missing || (u->since_ms != 0 && u->copied_ms == 0);
     take_oldest(&n->copies_oldest_ms, u->since_ms != 0 ? u->since_ms : settles ? u->copied_ms : 0);
 }
 
@@ -80,6 +81,9 @@ static enum status submit(struct feed_status *s, struct client_request *r, bool 
     m.pending_since_ms = n.oldest_ms == 0 ? 0 : wall_ms - (n.now_ms - n.oldest_ms);
     m.copy_to = (char *)c->copy_store;
     m.copy_waiting = n.copies;
+    m.copy_unsure = n.unsure;
+    m.copy_bytes_per_s = s->throttle != NULL ? throttle_rate(s->throttle, n.now_ms) : 0;
+    m.copy_port = c->copy_port;
     m.copy_since_ms = n.copies_oldest_ms == 0 ? 0 : wall_ms - (n.now_ms - n.copies_oldest_ms);
     store_facts_encode(s->facts, &facts);
     m.facts = s->facts->version != 0 ? &facts : NULL;
@@ -103,6 +107,14 @@ static void answered(struct client_request *r)
     if (r->outcome == MQ__OUTCOME__OUTCOME_REFUSED && r->status != STATUS_CLOSED) {
         log_warn("event=feed.status_refused status=%s", status_name(r->status));
     }
+    bool said =
+        r->outcome == MQ__OUTCOME__OUTCOME_APPLIED && r->result.size > 0 && s->partner != NULL;
+    Mq__FeedAnswer *a = said ? mq__feed_answer__unpack(NULL, r->result.size, r->result.data) : NULL;
+    if (a != NULL && a->settings_version >= s->settings_version) { /* a node may be behind */
+        s->settings_version = a->settings_version;
+        s->partner(s->world->arg, a->copy_to);
+    }
+    mq__feed_answer__free_unpacked(a, NULL);
 }
 
 void feed_status_send(struct feed_status *s)

@@ -15,7 +15,10 @@
 struct feed_status {
     const struct visit_world *world; /* borrowed, as the next two */
     struct roster *roster;
-    const struct store_facts *facts; /* version 0: not known */
+    const struct store_facts *facts;            /* version 0: not known */
+    const struct throttle *throttle;            /* NULL, as the next one: this feed cannot copy */
+    void (*partner)(void *arg, const char *to); /* FeedAnswer.copy_to; arg is that of the world */
+    uint64_t settings_version;
     uv_timer_t timer;
     struct client_request request, last_request;
     bool asking;

@@ -60,6 +60,9 @@ static void on_listed(struct child *c)
 {
     struct takeover_user *u = c->arg;
     listing_end(&u->listing);
+    if (doveadm_continue_public(c, u->takeover->loop, u->takeover->config, u->name)) {
+        return;
+    }
     bool whole = doveadm_listing_whole(c) && u->listing.bad == 0;
     listing_deinit(&u->listing);
     u->failed = u->failed == OK && !whole ? STATUS_IO : u->failed;

@@ -456,6 +456,7 @@ enum status child_ask(struct child *c, uv_loop_t *loop, int helper,
     if (s != OK) {
         return s;
     }
+    c->asked = question->ask;
     int r =
         open_pipes(c, ends) == OK ? ask_helper(c, loop, helper, question, ends, file) : UV_EMFILE;
     close_ends(ends);

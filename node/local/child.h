@@ -58,6 +58,7 @@ struct child {
     /* How many lines stderr had, and how many of them the owner calls harmless (NULL: none is). */
     uint32_t error_lines, error_lines_harmless;
     bool status_explained; /* harmless() sets it: its line explains any exit status */
+    uint32_t asked;        /* enum doveadm_ask */
     bool unreachable; /* harmless() has read that the server behind the program does not answer */
     char error_line[CHILD_ERROR_MAX]; /* the one at hand, cut at the maximum */
     size_t error_line_n;

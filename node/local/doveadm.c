@@ -99,6 +99,21 @@ enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_co
     return start(c, loop, f, &(struct doveadm_question){.ask = ask}, user, file);
 }
 
+bool doveadm_continue_public(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                             const char *user)
+{
+    char prefix[SETTING_ITEM_MAX];
+    if (c->asked != DOVEADM_STATUS || !doveadm_listing_whole(c) ||
+        !feed_config_public(f, user, prefix)) {
+        return false;
+    }
+    if (doveadm_start(c, loop, f, DOVEADM_PUBLIC, user, -1) == OK) {
+        return true;
+    }
+    c->killed = true; /* the listing is not whole */
+    return false;
+}
+
 enum status doveadm_start_messages(struct child *c, uv_loop_t *loop, const struct feed_config *f,
                                    const char *user, const struct uuid *mailbox)
 {

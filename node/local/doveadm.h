@@ -29,5 +29,9 @@ bool doveadm_harmless(struct child *c, const char *line);
 bool doveadm_file_name(const char *line, char *out_name, size_t size);
 /* Is this a Dovecot 2.4, which answers DOVEADM_SETTINGS and not DOVEADM_CONFIG? */
 bool doveadm_prints_sections(const struct child *c);
+/* DOVEADM_STATUS has ended. If it was whole and the user has a public namespace, this starts the
+ * child again for DOVEADM_PUBLIC, and returns true. No single command lists both. */
+bool doveadm_continue_public(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                             const char *user);
 
 #endif

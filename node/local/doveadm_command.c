@@ -66,10 +66,10 @@ static const char *const leave_alone[] = {
 };
 #define LEAVE_ALONE_N (sizeof(leave_alone) / sizeof(*leave_alone))
 
-#define WORDS_MAX     10
-#define THE_USER      ""
-#define THE_MAILBOX   "{}"
-#define STATUS_FIELDS "guid uidvalidity uidnext highestmodseq messages"
+#define WORDS_MAX   10
+#define THE_USER    ""
+#define THE_PUBLIC  "{*}"
+#define THE_MAILBOX "{}"
 /* One star stands for the folders of a namespace without a prefix only. With two patterns Dovecot
  * looks through all personal namespaces and compares each folder, whatever its prefix. */
 #define ALL "*", "*"
@@ -99,6 +99,10 @@ static const struct {
                             ("*" WORK_REJOIN)}},
     [DOVEADM_BASE_DIR] = {false, false, {"config", "-h", "base_dir"}},
     [DOVEADM_SETTINGS] = {false, false, {"config", "-n"}},
+    [DOVEADM_PUBLIC] = {true,
+                        false,
+                        {"-f", "tab", "mailbox", "status", "-u", THE_USER, STATUS_FIELDS,
+                         THE_PUBLIC}},
     [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-u", THE_USER, "INBOX"}},
 };
 #define QUESTIONS_N (sizeof(questions) / sizeof(*questions))
@@ -146,13 +150,20 @@ static size_t add_leave_alone(const char **argv)
 const char **doveadm_command(const struct feed_config *f, const struct doveadm_question *q,
                              int file)
 {
-    static char mailbox[UUID_TEXT_SIZE]; /* a process runs one command */
+    static char mailbox[UUID_TEXT_SIZE],
+        pattern[SETTING_ITEM_MAX + 1]; /* a process runs one command */
     const char *settings = NULL;
     size_t n = 0, size = 0, settings_n = 0;
     bool session = q->ask == DOVEADM_SESSION;
     if (!question_valid(q, file >= 0) ||
         (session && !map_settings(file, &settings, &size, &settings_n))) {
         return NULL;
+    }
+    if (q->ask == DOVEADM_PUBLIC) {
+        if (!feed_config_public(f, q->user, pattern)) {
+            return NULL;
+        }
+        memcpy(pattern + strlen(pattern), "*", sizeof("*"));
     }
     const char **argv = calloc(4 + WORDS_MAX + 4 * LEAVE_ALONE_N + 2 * settings_n, sizeof(*argv));
     if (argv == NULL) {
@@ -168,6 +179,7 @@ const char **doveadm_command(const struct feed_config *f, const struct doveadm_q
     for (const char *const *word = questions[q->ask].words; *word != NULL; word++) {
         argv[n++] = strcmp(*word, THE_USER) == 0      ? q->user
                     : strcmp(*word, THE_MAILBOX) == 0 ? mailbox
+                    : strcmp(*word, THE_PUBLIC) == 0  ? pattern
                                                       : *word;
     }
     if (session) {

@@ -18,6 +18,7 @@
 
 #define USER_NAME_MAX              255u
 #define DOVEADM_SETTINGS_BYTES_MAX (256u * 1024u)
+#define STATUS_FIELDS              "guid uidvalidity uidnext highestmodseq messages"
 /* Folders with this in their names are ours (work_folder.h). They are never reported. */
 #define WORK_FOLDER "mailquorum-work-"
 #define WORK_REJOIN WORK_FOLDER "rejoin" /* stranded mail on its way (node/bodies/stranded.h) */
@@ -34,6 +35,7 @@ enum doveadm_ask {
     DOVEADM_REJOINING,  /* the same for WORK_REJOIN */
     DOVEADM_SETTINGS,   /* those that somebody has changed, of all parts of Dovecot */
     DOVEADM_PATH,       /* where the INBOX of a user is */
+    DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
     DOVEADM_SPACE,      /* no command line: what is free at `user`, a path, or above it */
     DOVEADM_DSYNC       /* no command line, but a worker (dsync_worker.h) */
 };

@@ -22,8 +22,12 @@ enum dsync_task {
     DSYNC_PULL,    /* the home gets the mailbox `guid` of the copy, or WORK_REJOIN if that is 0 */
     DSYNC_RESTORE, /* the home gets a mailbox back. Without a run if it has the mailbox */
     /* No runs: */
-    DSYNC_RAISE, /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
-    DSYNC_PROBE, /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
+    DSYNC_CONNECT, /* connects to Dovecot. It has no answer */
+    DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
+    DSYNC_PROBE,   /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
+    /* No runs. The text of DSYNC_OK has these values (doveadm_value): */
+    DSYNC_LIST,    /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */
+    DSYNC_CHANGES, /* of messages in `guid` from `modseq` on: UID, GUID, MODSEQ, flags, date, size */
     /* No runs (work_folder.h). The text has UIDs, as IMAP writes them: */
     DSYNC_LEND,
     DSYNC_KEEP,

@@ -98,11 +98,12 @@ static void say(struct worker *w, enum dsync_end end, const char *text, size_t s
 
 /* `doveadm sync -1` with these options. Dovecot comes to the door as a client of a doveadm-server.
  * The command that it names there does not matter: the other store's worker writes its own. */
-static bool run_sync(struct worker *w, const char *const *options)
+static bool run_sync(struct worker *w, const struct dsync_order *o, const char *const *options)
 {
     struct doveadm_server *s = &w->dovecot;
     char destination[sizeof(w->door.sun_path) + 4];
-    const char *words[16] = {"sync", "-1", "-T", w->silence};
+    struct setting_list more;
+    const char *words[16 + 2 * SETTING_LIST_MAX] = {"sync", "-1", "-T", w->silence};
     size_t n = 4;
     if (!doveadm_server_connect(s)) {
         return false;
@@ -110,6 +111,11 @@ static bool run_sync(struct worker *w, const char *const *options)
     if (!open_door(w)) {
         return doveadm_server_fail(s, DSYNC_FAILED, "cannot make a socket for Dovecot in %s: %s",
                                    s->base, strerror(errno));
+    }
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; more.n > 0 && i <= more.n; i++) {
+        words[n++] = "-n";
+        words[n++] = i == 0 ? o->names.prefix : more.items[i - 1];
     }
     while (*options != NULL) {
         words[n++] = *options++;
@@ -134,10 +140,10 @@ static bool pull(struct doveadm_server *s, const struct dsync_order *o)
     char guid[UUID_TEXT_SIZE];
     if (uuid_zero(&o->mailbox.guid)) {
         work_folder_remove(s, o, WORK_REJOIN);
-        return run_sync(w, WORDS("-R", "-m", work_folder_name(o, WORK_REJOIN).text, "-s", ""));
+        return run_sync(w, o, WORDS("-R", "-m", work_folder_name(o, WORK_REJOIN).text, "-s", ""));
     }
     uuid_format(&o->mailbox.guid, guid);
-    return run_sync(w, WORDS("-R", "-g", guid, "-s", ""));
+    return run_sync(w, o, WORDS("-R", "-g", guid, "-s", ""));
 }
 
 /* The `+` that dsync-server begins with may also end a command, and then Dovecot reads the next one
@@ -161,6 +167,16 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
     say(w, DSYNC_RUNS, s->answer, s->answer_n, s->fd);
     s->fd = -1;
     return true;
+}
+
+static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *m)
+{
+    char guid[UUID_TEXT_SIZE], modseq[24];
+    uuid_format(&m->guid, guid);
+    snprintf(modseq, sizeof(modseq), "%llu", (unsigned long long)m->modseq);
+    return doveadm_server_run(
+        s, WORDS("fetch", "uid guid modseq flags date.received.unixtime size.virtual",
+                 "mailbox-guid", guid, "modseq", modseq));
 }
 
 /* ---- the worker ---- */
@@ -192,11 +208,15 @@ static bool carry_out(struct worker *w, const struct dsync_order *o, const char 
         case DSYNC_COPY:
             return run_copy(w, o);
         case DSYNC_HOME:
-            return run_sync(w, WORDS("-x", "*" WORK_FOLDER "*", "-s", text));
+            return run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", text));
         case DSYNC_PULL:
             return pull(s, o);
         case DSYNC_RESTORE:
             return work_folder_restore(s, o, pull);
+        case DSYNC_LIST:
+            return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
+        case DSYNC_CHANGES:
+            return fetch_changes(s, &o->mailbox);
         case DSYNC_RAISE:
             return work_folder_raise(s, o, o->mailbox.name);
         case DSYNC_PROBE:
@@ -209,6 +229,7 @@ static bool carry_out(struct worker *w, const struct dsync_order *o, const char 
             return work_folder_discard(s, o, text);
         case DSYNC_RENEW:
             return work_folder_renew(s, o, text);
+        case DSYNC_CONNECT:
         case DSYNC_TASKS:
             break;
     }
@@ -226,6 +247,10 @@ static void work(struct worker *w)
     if (n < (ssize_t)sizeof(order.o)) {
         leave(s);
     }
+    if (order.o.task == DSYNC_CONNECT) {
+        (void)doveadm_server_connect(s); /* the next order says what is wrong */
+        return;
+    }
     size_t text_n = (size_t)n - sizeof(order.o);
     order.text[text_n] = '\0';
     bool done = order_valid(&order.o, order.text, text_n)
@@ -233,6 +258,9 @@ static void work(struct worker *w)
                     : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
     if (!done) {
         say(w, s->end, s->why, strlen(s->why), -1);
+    } else if (order.o.task == DSYNC_LIST || order.o.task == DSYNC_CHANGES) {
+        bool fits = s->answer_n <= DSYNC_STATE_MAX;
+        say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
     } else if (order.o.task != DSYNC_COPY) {
         const char *state = order.o.task == DSYNC_HOME ? doveadm_server_value(s) : NULL;
         say(w, DSYNC_OK, state,

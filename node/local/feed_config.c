@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <ini.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -77,13 +78,32 @@ const struct setting feed_config_table[] = {
     SETTING_STRING(
         "copy", "to", FEED, copy_to, "",
         "copy the mail of this store to another one: STORE@host:port, with the store and "
-        "the address of the other mailfeed; default: mail is not copied"),
+        "the address of the other mailfeed; default: as clusterctl copy pair says"),
     SETTING_STRING(
         "copy", "listen", FEED, copy_listen, "",
-        "address:port where the store that `to` names may copy its mail to this one, for "
-        "example [::]:7411; default: none"),
-    SETTING_INTEGER("copy", "runs_max", FEED, copy_runs_max, "4", 1, 64,
+        "address:port where the other store may copy its mail to this one; default: [::]:7411"),
+    SETTING_LIST("copy", "namespaces", FEED, copy_namespaces, "",
+                 "prefixes of more namespaces to copy: PREFIX for a private one, PREFIX=USER for a "
+                 "public one, which then counts as mail of this user; the same on both hosts"),
+    SETTING_LIST("copy", "important_users", FEED, important_users, "",
+                 "patterns of the users whose mail is copied first"),
+    SETTING_INTEGER("copy", "runs_max", FEED, copy_limits.runs, "4", 1, 64,
                     "most users that are copied at the same time"),
+    SETTING_BYTES("copy", "bandwidth_max", FEED, copy_limits.bytes_per_s, "0", 0, 1ull << 40,
+                  "most bytes that are sent to the other store in a second; 0: no limit"),
+    SETTING_INTEGER(
+        "copy", "cpu_max", FEED, copy_limits.cpu_percent, "0", 0, 6400,
+        "most processor time of this host's Dovecot for sending copies, in percent of one "
+        "processor; 0: no limit"),
+    SETTING_STRING(
+        "copy", "busy_hours", FEED, busy_hours, "",
+        "local time of day when the next three limits hold, too, for example 08:00-18:00"),
+    SETTING_INTEGER("copy", "busy_runs_max", FEED, busy_limits.runs, "0", 0, 64,
+                    "runs_max in the busy hours; 0: the same"),
+    SETTING_BYTES("copy", "busy_bandwidth_max", FEED, busy_limits.bytes_per_s, "0", 0, 1ull << 40,
+                  "bandwidth_max in the busy hours; 0: the same"),
+    SETTING_INTEGER("copy", "busy_cpu_max", FEED, busy_limits.cpu_percent, "0", 0, 6400,
+                    "cpu_max in the busy hours; 0: the same"),
     SETTING_CHOICE("postfix", "enabled", FEED, postfix_enabled, "auto", "auto|yes|no",
                    "follow the mail queue of this host's Postfix; auto: if it has one"),
     SETTING_LIST(
@@ -110,10 +130,7 @@ static enum status check_nodes(struct feed_config *c, struct error *e)
 {
     for (unsigned i = 0; i < c->nodes.n; i++) {
         const char *node = c->nodes.items[i];
-        const char *at = strchr(node, '@');
-        char host[SETTING_ITEM_MAX], port[8];
-        if (at == NULL || at == node || at - node > NAME_MAX_BYTES ||
-            !address_split(at + 1, host, sizeof(host), port, sizeof(port))) {
+        if (address_behind_name(node) == NULL) {
             return error_set(
                 e, STATUS_INVALID,
                 "[feed] nodes: '%s' is not NAME@host:port, with the name in the node's "
@@ -151,33 +168,98 @@ static enum status check_dovecot(const struct feed_config *c, struct error *e)
     return OK;
 }
 
+bool feed_config_pair(struct feed_config *c, const char *to)
+{
+    const char *address = address_behind_name(to);
+    c->copy_store[0] = '\0';
+    if (address != NULL) {
+        snprintf(c->copy_store, sizeof(c->copy_store), "%.*s", (int)(address - 1 - to), to);
+        snprintf(c->copy_address, sizeof(c->copy_address), "%s", address);
+    }
+    return address != NULL;
+}
+
+bool feed_config_public(const struct feed_config *c, const char *user, char out[SETTING_ITEM_MAX])
+{
+    for (unsigned i = 0; i < c->copy_namespaces.n; i++) {
+        const char *item = c->copy_namespaces.items[i], *owner = strchr(item, '=');
+        if (owner != NULL && strcmp(owner + 1, user) == 0) {
+            snprintf(out, SETTING_ITEM_MAX, "%.*s", (int)(owner - item), item);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool feed_config_is_public(const struct feed_config *c, const char *user, const char *name)
+{
+    char prefix[SETTING_ITEM_MAX];
+    return feed_config_public(c, user, prefix) && strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+void feed_config_namespaces(const struct feed_config *c, const char *user, struct setting_list *out)
+{
+    out->n = feed_config_public(c, user, out->items[0]);
+    for (unsigned i = 0; i < c->copy_namespaces.n; i++) {
+        if (strchr(c->copy_namespaces.items[i], '=') == NULL) {
+            memcpy(out->items[out->n++], c->copy_namespaces.items[i], SETTING_ITEM_MAX);
+        }
+    }
+}
+
+static enum status check_namespaces(const struct feed_config *c, struct error *e)
+{
+    for (unsigned i = 0; i < c->copy_namespaces.n; i++) {
+        const char *item = c->copy_namespaces.items[i], *owner = strchr(item, '=');
+        if (owner != NULL &&
+            (owner == item || owner[1] == '\0' || !feed_config_is_public(c, owner + 1, item))) {
+            return error_set(e, STATUS_INVALID,
+                             "[copy] namespaces: '%s' must be PREFIX=USER, with another user for "
+                             "each public namespace",
+                             item);
+        }
+    }
+    return OK;
+}
+
+static enum status check_busy_hours(struct feed_config *c, struct error *e)
+{
+    const struct copy_limits *busy = &c->busy_limits;
+    unsigned hour[2], minute[2];
+    char more;
+    if (c->busy_hours[0] == '\0' && busy->runs + busy->bytes_per_s + busy->cpu_percent == 0) {
+        return OK;
+    }
+    if (sscanf(c->busy_hours, "%2u:%2u-%2u:%2u%c", &hour[0], &minute[0], &hour[1], &minute[1],
+               &more) != 4 ||
+        hour[0] > 23 || hour[1] > 24 || minute[0] > 59 || minute[1] > 59) {
+        return error_set(
+            e, STATUS_INVALID,
+            "[copy] busy_hours: write when the busy limits hold, for example 08:00-18:00");
+    }
+    c->busy_from_minute = hour[0] * 60 + minute[0];
+    c->busy_to_minute = hour[1] * 60 + minute[1];
+    return OK;
+}
+
 static enum status check_copy(struct feed_config *c, struct error *e)
 {
     char host[SETTING_ITEM_MAX], port[8];
-    const char *at = strchr(c->copy_to, '@');
-    if (c->copy_to[0] != '\0' &&
-        (at == NULL || at == c->copy_to || at - c->copy_to > NAME_MAX_BYTES ||
-         !address_split(at + 1, host, sizeof(host), port, sizeof(port)))) {
+    if (c->copy_to[0] != '\0' && !feed_config_pair(c, c->copy_to)) {
         return error_set(e, STATUS_INVALID,
                          "[copy] to: '%s' is not STORE@host:port, with the mail store in the other "
                          "host's certificate",
                          c->copy_to);
     }
-    if (at != NULL) {
-        snprintf(c->copy_store, sizeof(c->copy_store), "%.*s", (int)(at - c->copy_to), c->copy_to);
-        snprintf(c->copy_address, sizeof(c->copy_address), "%s", at + 1);
+    if (c->copy_listen[0] == '\0') {
+        snprintf(c->copy_listen, sizeof(c->copy_listen), "[::]:%u", COPY_PORT);
     }
-    if (c->copy_listen[0] != '\0' &&
-        !address_split(c->copy_listen, host, sizeof(host), port, sizeof(port))) {
+    if (!address_split(c->copy_listen, host, sizeof(host), port, sizeof(port))) {
         return error_set(e, STATUS_INVALID, "[copy] listen: '%s' is not address:port",
                          c->copy_listen);
     }
-    if (c->copy_listen[0] != '\0' && at == NULL) {
-        return error_set(e, STATUS_INVALID,
-                         "[copy] listen needs [copy] to: only the store that `to` names may copy "
-                         "its mail to this one");
-    }
-    if (at != NULL && !c->dovecot) {
+    c->copy_port = (uint32_t)strtoul(port, NULL, 10);
+    if (c->copy_to[0] != '\0' && !c->dovecot) {
         return error_set(e, STATUS_INVALID, "[copy] needs [dovecot] enabled = yes");
     }
     return OK;
@@ -229,6 +311,8 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
     s = s == OK && c->dovecot ? check_dovecot(c, e) : s;
     s = s == OK && c->postfix ? check_postfix(c, e) : s;
     s = s == OK ? check_copy(c, e) : s;
+    s = s == OK ? check_namespaces(c, e) : s;
+    s = s == OK ? check_busy_hours(c, e) : s;
     if (s == OK && c->cluster_id[0] != '\0' && !uuid_parse(c->cluster_id, &c->cluster)) {
         s = error_set(e, STATUS_INVALID, "[feed] cluster_id: not 32 hex digits");
     }

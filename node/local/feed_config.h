@@ -15,6 +15,10 @@ enum feed_enabled { FEED_ENABLED_AUTO, FEED_ENABLED_YES, FEED_ENABLED_NO };
 enum feed_mass_deletions { MASS_DELETIONS_HOLD, MASS_DELETIONS_DELETE };
 enum feed_inbox_replaced { INBOX_REPLACED_HOLD, INBOX_REPLACED_DELETE };
 
+struct copy_limits { /* 0: none */
+    uint64_t runs, bytes_per_s, cpu_percent;
+};
+
 /* Of the namespace with the INBOX. */
 struct folder_names {
     char prefix[STORE_PREFIX_SIZE];
@@ -44,14 +48,20 @@ struct feed_config {
     char postqueue[FEED_PATH_MAX], postconf[FEED_PATH_MAX], postmulti[FEED_PATH_MAX];
     char queue_log[FEED_PATH_MAX], journalctl[FEED_PATH_MAX];
     uint64_t queue_interval_ms, queue_deadline_ms;
-    char copy_to[SETTING_ITEM_MAX]; /* STORE@host:port; empty: this store's mail is not copied */
-    char copy_store[NAME_MAX_BYTES + 1]; /* its parts; only this store may copy its mail here */
+    char copy_to[SETTING_ITEM_MAX]; /* STORE@host:port; empty: the cluster says it */
+    /* The partner now (feed_config_pair). Only this store may copy its mail here. Empty: none. */
+    char copy_store[NAME_MAX_BYTES + 1];
     char copy_address[SETTING_ITEM_MAX];
-    char copy_listen[128]; /* address:port; empty: no store copies its mail here */
-    uint64_t copy_runs_max;
-    struct folder_names names; /* no setting: the feed learns them from Dovecot */
-    struct uuid cluster;       /* of cluster_id; zero = any */
-    int helper;                /* the socket to the process that runs doveadm, see helper.h */
+    char copy_listen[128]; /* address:port */
+    uint32_t copy_port;    /* its port */
+    struct copy_limits copy_limits, busy_limits;
+    char busy_hours[16];
+    unsigned busy_from_minute, busy_to_minute; /* its parts, of the local day; equal: never */
+    struct setting_list important_users;       /* patterns */
+    struct setting_list copy_namespaces;       /* PREFIX, or PREFIX=USER */
+    struct folder_names names;                 /* no setting: the feed learns them from Dovecot */
+    struct uuid cluster;                       /* of cluster_id; zero = any */
+    int helper; /* the socket to the process that runs doveadm, see helper.h */
 };
 
 /* Reads and checks everything that can be checked without opening a connection. */
@@ -60,6 +70,15 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
  * INVALID when it is not a mail host's. out_tls is the caller's. */
 enum status feed_config_identify(struct feed_config *c, struct tls_context **out_tls,
                                  struct error *e);
+/* Sets the partner. to: STORE@host:port. false: it is none, and there is no partner now. */
+bool feed_config_pair(struct feed_config *c, const char *to);
+/* The prefix of the public namespace that counts as mail of this user. false: there is none. */
+bool feed_config_public(const struct feed_config *c, const char *user, char out[SETTING_ITEM_MAX]);
+/* Does the mailbox lie there? name: as doveadm prints it. */
+bool feed_config_is_public(const struct feed_config *c, const char *user, const char *name);
+/* The prefixes of the user's namespaces that are copied besides that of the INBOX. */
+void feed_config_namespaces(const struct feed_config *c, const char *user,
+                            struct setting_list *out);
 extern const struct setting feed_config_table[];
 extern const size_t feed_config_table_n;
 

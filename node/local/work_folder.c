@@ -44,10 +44,18 @@ struct folder_name work_folder_name(const struct dsync_order *o, const char *fol
     return joined(o->names.prefix, folder);
 }
 
-/* The folder that will replace o->mailbox. */
-static struct folder_name staged_name(const struct dsync_order *o)
+/* The folder that will replace o->mailbox. Dovecot renames only inside one namespace. */
+static struct folder_name staged_name(const struct doveadm_server *s, const struct dsync_order *o)
 {
-    return joined(work_folder_name(o, WORK_FOLDER).text, hex(&o->mailbox.guid).text);
+    struct setting_list more;
+    const char *prefix = o->names.prefix;
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; i < more.n; i++) {
+        if (strncmp(o->mailbox.name, more.items[i], strlen(more.items[i])) == 0) {
+            prefix = more.items[i];
+        }
+    }
+    return joined(joined(prefix, WORK_FOLDER).text, hex(&o->mailbox.guid).text);
 }
 
 /* ---- questions ---- */
@@ -80,11 +88,11 @@ static uint64_t count_of(struct doveadm_server *s, const char *field, const char
 
 /* A file that is listed as a folder makes the command fail, but it still prints all others. After a
  * crash an empty work folder may have the GUID of the mailbox that it has become. */
-bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct folder_name *out)
+static bool find_among(struct doveadm_server *s, const char *const *listing,
+                       const struct uuid *guid, struct folder_name *out)
 {
     const char *name, *its;
-    bool answered = RUN(s, "mailbox status", "guid", "*", "*");
-    out->text[0] = '\0';
+    bool answered = doveadm_server_run(s, listing);
     while ((name = doveadm_server_value(s)) != NULL && (its = doveadm_server_value(s)) != NULL) {
         answered = true;
         if (strcmp(its, hex(guid).text) == 0 &&
@@ -95,13 +103,22 @@ bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct 
     return answered;
 }
 
+bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct folder_name *out)
+{
+    char prefix[SETTING_ITEM_MAX];
+    out->text[0] = '\0';
+    return find_among(s, WORDS("mailbox status", "guid", "*", "*"), guid, out) &&
+           (!feed_config_public(s->config, s->user, prefix) ||
+            find_among(s, WORDS("mailbox status", "guid", joined(prefix, "*").text), guid, out));
+}
+
 /* ---- single steps ---- */
 
 void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder)
 {
     struct folder_name name = work_folder_name(o, folder);
-    if (ask(s, WORDS("mailbox list", "--", name.text)).text[0] !=
-        '\0') { /* or Dovecot logs an error */
+    /* Ask first, or Dovecot logs an error. Only for a pattern it looks whether the folder exists. */
+    if (ask(s, WORDS("mailbox list", "--", joined(name.text, "%").text)).text[0] != '\0') {
         (void)RUN(s, "mailbox delete", "--", name.text);
     }
 }
@@ -199,7 +216,7 @@ static bool replace(struct doveadm_server *s, const struct dsync_order *o, const
 bool work_folder_renew(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
 {
     const struct dsync_mailbox *m = &o->mailbox;
-    struct folder_name name, staged = staged_name(o);
+    struct folder_name name, staged = staged_name(s, o);
     if (!work_folder_find(s, &m->source, &name) || !work_folder_discard(s, o, uids)) {
         return false;
     }
@@ -247,7 +264,8 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
                          bool (*pull)(struct doveadm_server *s, const struct dsync_order *o))
 {
     const struct dsync_mailbox *m = &o->mailbox;
-    struct folder_name name, staged = staged_name(o), scripts = work_folder_name(o, WORK_SCRIPTS);
+    struct folder_name name, staged = staged_name(s, o),
+                             scripts = work_folder_name(o, WORK_SCRIPTS);
     bool inbox = strcmp(m->name, "INBOX") == 0;
     if (!work_folder_find(s, &m->guid, &name)) {
         return false;

@@ -3,7 +3,9 @@
 
 #include <stdio.h>
 
+#include "base/cluster_settings.h"
 #include "node/config.h"
+#include "node/data/cluster_config.h"
 #include "node/data/feed_table.h"
 #include "node/loop.h"
 #include "node/net/link.h"
@@ -60,6 +62,19 @@ static uint64_t certificate_expires_ms(const struct session *from)
     return from != NULL && from->kind == SESSION_CLIENT ? from->identity.expires_ms : 0;
 }
 
+static void answer(struct request *r, const char *store)
+{
+    const struct cluster_config *c = r->service->cluster_config;
+    uint8_t packed[SETTING_ITEM_MAX + 32];
+    Mq__FeedAnswer m = MQ__FEED_ANSWER__INIT;
+    m.settings_version = c->settings != NULL ? c->settings->version : 0;
+    m.copy_to = (char *)(uintptr_t)cluster_setting_item(&c->copy_to, store);
+    struct response a = {.outcome = MQ__OUTCOME__OUTCOME_APPLIED,
+                         .status = OK,
+                         .payload = {packed, mq__feed_answer__pack(&m, packed)}};
+    request_finish(r, &a);
+}
+
 void feed_relay_receive(struct request *r)
 {
     struct service *service = r->service;
@@ -83,11 +98,10 @@ void feed_relay_receive(struct request *r)
     for (uint32_t i = 1; s == OK && i <= NODES_MAX; i++) {
         tell(service, i, &word);
     }
-    mq__feed_status__free_unpacked(word.status, NULL);
-    if (s != OK) {
+    if (s == OK) {
+        answer(r, word.status->store);
+    } else {
         request_refuse(r, s, e.text);
-        return;
     }
-    struct response a = {.outcome = MQ__OUTCOME__OUTCOME_APPLIED, .status = OK};
-    request_finish(r, &a);
+    mq__feed_status__free_unpacked(word.status, NULL);
 }

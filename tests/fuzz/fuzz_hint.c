@@ -13,15 +13,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     size_t at = 0;
     while (at <= size) {
-        char user[USER_NAME_MAX + 1], again[USER_NAME_MAX + 1];
+        struct hint hint, again;
         size_t used = 0, used_again = 0;
-        if (hint_request_take(data + at, size - at, &used, user) != OK) {
+        if (hint_request_take(data + at, size - at, &used, &hint) != OK) {
             return 0;
         }
         must(used > 0 && used <= size - at);
-        must(user[0] == '\0' || doveadm_user_valid(user));
-        must(hint_request_take(data + at, used, &used_again, again) == OK);
-        must(used == used_again && strcmp(user, again) == 0);
+        must(hint.user[0] == '\0' || doveadm_user_valid(hint.user));
+        must(hint_request_take(data + at, used, &used_again, &again) == OK);
+        must(used == used_again && strcmp(hint.user, again.user) == 0);
         at += used;
     }
     return 0;

@@ -57,36 +57,35 @@ static enum status body_length(const uint8_t *data, const uint8_t *end, size_t *
     return s;
 }
 
-static void user_of(const uint8_t *body, size_t size, char out_user[USER_NAME_MAX + 1])
+static void hint_of(const uint8_t *body, size_t size, struct hint *out)
 {
     json_t *event = json_loadb((const char *)body, size, JSON_DISABLE_EOF_CHECK, NULL);
     const json_t *fields = json_object_get(event, "fields");
     const char *user = json_string_value(json_object_get(fields != NULL ? fields : event, "user"));
-    out_user[0] = '\0';
+    const char *name = json_string_value(json_object_get(event, "event"));
+    *out = (struct hint){.delivery = name != NULL && strcmp(name, "mail_delivery_finished") == 0};
     if (user != NULL && doveadm_user_valid(user)) {
-        snprintf(out_user, USER_NAME_MAX + 1, "%s", user);
+        snprintf(out->user, USER_NAME_MAX + 1, "%s", user);
     }
     json_decref(event);
 }
 
-static enum status take_line(const uint8_t *data, size_t size, size_t *out_used,
-                             char out_user[USER_NAME_MAX + 1])
+static enum status take_line(const uint8_t *data, size_t size, size_t *out_used, struct hint *out)
 {
     const uint8_t *end = memchr(data, '\n', size);
     if (end == NULL) {
         return size >= HINT_BODY_MAX ? STATUS_TOO_BIG : STATUS_BUSY;
     }
-    user_of(data, (size_t)(end - data), out_user);
+    hint_of(data, (size_t)(end - data), out);
     *out_used = (size_t)(end - data) + 1;
     return OK;
 }
 
-enum status hint_request_take(const uint8_t *data, size_t size, size_t *out_used,
-                              char out_user[USER_NAME_MAX + 1])
+enum status hint_request_take(const uint8_t *data, size_t size, size_t *out_used, struct hint *out)
 {
     size_t length;
     if (hint_request_is_line(data, size)) {
-        return take_line(data, size, out_used, out_user);
+        return take_line(data, size, out_used, out);
     }
     const uint8_t *body = size == 0 ? NULL : header_end(data, size);
     if (body == NULL) {
@@ -99,7 +98,7 @@ enum status hint_request_take(const uint8_t *data, size_t size, size_t *out_used
     if (size - (size_t)(body - data) < length) {
         return STATUS_BUSY;
     }
-    user_of(body, length, out_user);
+    hint_of(body, length, out);
     *out_used = (size_t)(body - data) + length;
     return OK;
 }

@@ -15,12 +15,16 @@
 #define HINT_HEADER_MAX (8u * 1024u)
 #define HINT_BODY_MAX   (64u * 1024u)
 
+struct hint {
+    char user[USER_NAME_MAX + 1]; /* empty: none */
+    bool delivery;                /* a message was delivered */
+};
+
 static inline bool hint_request_is_line(const uint8_t *data, size_t size)
 {
     return size > 0 && data[0] == '{';
 }
-/* *out_used and out_user are set with OK only. */
-enum status hint_request_take(const uint8_t *data, size_t size, size_t *out_used,
-                              char out_user[USER_NAME_MAX + 1]);
+/* *out_used and *out are set with OK only. */
+enum status hint_request_take(const uint8_t *data, size_t size, size_t *out_used, struct hint *out);
 
 #endif

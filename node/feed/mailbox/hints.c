@@ -76,19 +76,19 @@ static void answer_one(struct hint_connection *c)
 static void take_requests(struct hint_connection *c)
 {
     struct hints *h = c->hints;
-    char user[USER_NAME_MAX + 1];
+    struct hint hint;
     size_t used;
     enum status s = OK;
     while (!c->closing && s == OK) {
         bool line = hint_request_is_line(c->input.data, c->input.size);
-        s = hint_request_take(c->input.data, c->input.size, &used, user);
+        s = hint_request_take(c->input.data, c->input.size, &used, &hint);
         if (s != OK) {
             break;
         }
         buffer_consume(&c->input, used);
         h->requests++;
-        if (user[0] != '\0') {
-            h->user(h, user);
+        if (hint.user[0] != '\0') {
+            h->user(h, &hint);
         }
         if (!line) {
             answer_one(c);

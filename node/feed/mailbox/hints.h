@@ -28,7 +28,7 @@ struct hints {
     struct list connections;
     uint32_t connections_n;
     uint64_t requests, refused;
-    void (*user)(struct hints *h, const char *user);
+    void (*user)(struct hints *h, const struct hint *hint);
     void *arg;
 };
 

@@ -320,7 +320,7 @@ static bool keyword_valid(struct bytes b)
     return true;
 }
 
-static void take_flag(struct imap_fetch *f, struct bytes flag)
+void imap_take_flag(struct imap_fetch *f, struct bytes flag)
 {
     static const struct {
         const char *name;
@@ -370,7 +370,7 @@ static void take_flags(struct cursor *c, struct imap_fetch *f)
         const uint8_t *space = memchr(start, ' ', (size_t)(end - start));
         c->at += (space != NULL ? space : end) - start;
         if (c->at > start) {
-            take_flag(f, (struct bytes){start, (size_t)(c->at - start)});
+            imap_take_flag(f, (struct bytes){start, (size_t)(c->at - start)});
         }
         c->at += space != NULL;
     }

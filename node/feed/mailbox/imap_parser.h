@@ -137,5 +137,7 @@ enum status imap_response_parse(uint8_t *data, size_t size, struct imap_response
  * MALFORMED. */
 enum status imap_set_next(struct bytes *set, uint32_t *out_first, uint32_t *out_last);
 bool imap_bytes_is(struct bytes b, const char *word); /* ASCII case does not count */
+/* Adds a flag or a keyword to f, which borrows it. flag: not empty. */
+void imap_take_flag(struct imap_fetch *f, struct bytes flag);
 
 #endif

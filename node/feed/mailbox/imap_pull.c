@@ -33,6 +33,7 @@ void imap_pull_deinit(struct imap_pull *p)
     free(p->page.messages);
     free(p->ranges);
     free(p->subscriptions);
+    memset(p, 0, sizeof(*p));
 }
 
 /* ---- what to read ---- */
@@ -346,7 +347,7 @@ static uint64_t credible_size(uint64_t size)
     return size <= PULL_SIZE_MAX ? size : 0;
 }
 
-static enum status page_add(struct imap_pull *p, struct imap_fetch *f)
+enum status imap_pull_add(struct imap_pull *p, struct imap_fetch *f)
 {
     struct buffer *b = &p->page.bytes;
     struct pull_message m = {.uid = f->uid,
@@ -396,7 +397,7 @@ static enum pull_event take_fetch_line(struct imap_pull *p, struct imap_response
     if (f->uid < lowest || (n > 0 && f->uid <= p->page.messages[n - 1].uid)) {
         return PULL_MORE; /* n:* names the last message even when its UID is lower */
     }
-    enum status s = page_add(p, f);
+    enum status s = imap_pull_add(p, f);
     if (s != OK) {
         return fail(p, s, "a page of messages", no_detail);
     }

@@ -167,5 +167,7 @@ void imap_pull_end(struct imap_pull *p);
 struct bytes imap_pull_output(struct imap_pull *p);
 void imap_pull_written(struct imap_pull *p, size_t size);
 bool imap_pull_subscribed(const struct imap_pull *p, const char *name); /* as doveadm says it */
+/* Appends a message to the page, which must have room for it. */
+enum status imap_pull_add(struct imap_pull *p, struct imap_fetch *f);
 
 #endif

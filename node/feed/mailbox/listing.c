@@ -119,6 +119,7 @@ static bool take_field(struct listing_row *r, enum column column, const char *te
 static void take_header(struct listing *l, char *line)
 {
     char *rest = line, *name;
+    l->columns_n = 0;
     while ((name = strsep(&rest, "\t")) != NULL && l->columns_n < LISTING_COLUMNS_MAX) {
         enum column c = COLUMN_OTHER;
         for (size_t i = 0; i < sizeof(columns) / sizeof(*columns); i++) {
@@ -229,6 +230,7 @@ enum status listing_input(struct listing *l, const uint8_t *data, size_t size)
 
 void listing_end(struct listing *l)
 {
+    l->header_seen = false; /* the output of another program may follow */
     if (l->line.size > 0 || l->overlong) {
         l->bad++;
         buffer_clear(&l->line);

@@ -27,8 +27,9 @@ struct feed_mailbox {
     uint64_t twin_hash; /* of another mailbox with this GUID, which is not reported; 0: none */
     uint32_t seen;      /* the last sweep that saw it */
     uint32_t subscribed_seen;
-    uint32_t messages; /* that the record has of this store */
-    uint64_t diverged; /* UIDs under which this store has another message than the record */
+    uint32_t messages;   /* that the record has of this store */
+    uint32_t lost_today; /* its part of the user's `day` */
+    uint64_t diverged;   /* UIDs under which this store has another message than the record */
     enum mailbox_use use;
     bool present, subscribed;
     bool missed; /* in vain its user's last visit looked for it */
@@ -43,6 +44,7 @@ enum user_state { USER_IDLE, USER_WAITING, USER_RUNNING };
 enum user_hint {
     HINT_NONE,
     HINT_EVENT,  /* of Dovecot */
+    HINT_MAIL,   /* the same: a message was delivered */
     HINT_TOUCH,  /* of a person */
     HINT_REMOVED /* the record has nothing of the user any more */
 };
@@ -89,7 +91,9 @@ struct feed_user {
     uint32_t shard;            /* 0: not known yet */
     uint64_t clean_ms;         /* all that it held then is reported (position.h); 0: never */
     struct ask_lease lease;
-    bool leads; /* the record follows this store, so the user is at home here */
+    bool leads;        /* the record follows this store, so the user is at home here */
+    bool expects_mail; /* its next visit is a quick one */
+    unsigned misled;   /* such visits in a row that found nothing */
     struct copy_user copy;
     char name[];
 };

@@ -85,7 +85,9 @@ static void user_add(struct sweep *s, const char *name)
     }
     /* A listing does not tell whether Dovecot knows a user without mail by now. */
     bool unknown = u->unknown > 0 && u->patient_until_ms <= uv_now(s->world->loop);
-    if (!u->loaded || u->apart || u->failures > 0 || unknown) { /* it is visited by itself */
+    char prefix[SETTING_ITEM_MAX];
+    bool public = feed_config_public(s->world->config, name, prefix);     /* in no common listing */
+    if (!u->loaded || u->apart || u->failures > 0 || unknown || public) { /* visited by itself */
         if (stuck_holder_ended(u)) {
             u->patient_until_ms = 0;
         }

@@ -73,7 +73,7 @@ void user_filter_ready(struct user_filter *f, const struct feed_config *c, const
     }
 }
 
-static bool matches(const struct setting_list *patterns, const char *name)
+bool user_filter_matches(const struct setting_list *patterns, const char *name)
 {
     for (unsigned i = 0; i < patterns->n; i++) {
         if (fnmatch(patterns->items[i], name, 0) == 0) {
@@ -95,6 +95,6 @@ static bool is_named(const struct buffer *names, const char *name)
 
 bool user_filter_follows(const struct user_filter *f, const struct feed_config *c, const char *name)
 {
-    return (c->users.n == 0 || matches(&c->users, name)) && !matches(&c->exclude_users, name) &&
-           !is_named(&f->services, name);
+    return (c->users.n == 0 || user_filter_matches(&c->users, name)) &&
+           !user_filter_matches(&c->exclude_users, name) && !is_named(&f->services, name);
 }

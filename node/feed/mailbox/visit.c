@@ -38,7 +38,8 @@ void visit_closed(struct visit *v)
 /* When nothing of ours is under way any more. */
 static void maybe_over(struct visit *v)
 {
-    if (v->step != VISIT_OVER || v->ask.state != ASK_IDLE || child_active(&v->child)) {
+    if (v->step != VISIT_OVER || v->ask.state != ASK_IDLE || child_active(&v->child) ||
+        (v->dovecot != NULL && v->dovecot->phase != DSYNC_IDLE)) {
         return;
     }
     v->world->counters->keywords_dropped += v->pull.keywords_dropped;
@@ -73,6 +74,9 @@ void visit_over(struct visit *v, enum visit_end end, const char *format, ...)
         v->step = VISIT_OVER;
         ask_give_up(&v->ask);
         child_kill(&v->child);
+        if (v->dovecot != NULL) {
+            dsync_cancel(v->dovecot);
+        }
     }
     maybe_over(v);
 }
@@ -117,7 +121,7 @@ void visit_stop(struct visit *v)
 
 /* ---- listing ---- */
 
-static void box_add(struct visit *v, const struct listing_row *row)
+void visit_add_box(struct visit *v, const struct listing_row *row)
 {
     if (v->boxes_n == v->boxes_capacity) {
         uint32_t capacity = v->boxes_capacity == 0 ? 16 : v->boxes_capacity * 2;
@@ -145,6 +149,7 @@ static void box_add(struct visit *v, const struct listing_row *row)
         .highestmodseq = row->highestmodseq,
         .messages = row->messages,
         .had = known ? m->messages : 0,
+        .lost_today = known ? m->lost_today : 0,
         .had_uidnext = counts_on ? m->cursor.uidnext : row->uidnext,
         .name = name,
     };
@@ -155,7 +160,8 @@ static void on_row(void *arg, const struct listing_row *row)
     struct visit *v = arg;
     bool inbox = strcasecmp(row->name, "INBOX") == 0;
     v->inbox_listed = v->inbox_listed || inbox;
-    v->others_listed = v->others_listed || !inbox;
+    v->others_listed = v->others_listed || (!inbox && v->child.asked != DOVEADM_PUBLIC &&
+                                            strstr(row->name, WORK_FOLDER) == NULL);
     if (!visit_maybe_own(v->world, v->user, row->name)) {
         return; /* not to be reported: the cluster shall not have it either */
     }
@@ -164,7 +170,7 @@ static void on_row(void *arg, const struct listing_row *row)
         return;
     }
     if (v->listings == 1) {
-        box_add(v, row);
+        visit_add_box(v, row);
         return;
     }
     for (uint32_t i = 0; i < v->gone_n; i++) { /* it was only renamed: look again soon */
@@ -206,7 +212,10 @@ static void listing_ended(struct child *c)
     struct visit *v = c->arg;
     v->cpu_us += c->cpu_us;
     listing_end(&v->listing);
-    visit_advance(v);
+    if (v->step == VISIT_OVER ||
+        !doveadm_continue_public(c, v->world->loop, v->world->config, v->user->name)) {
+        visit_advance(v);
+    }
 }
 
 static void listing_start(struct visit *v)
@@ -357,7 +366,8 @@ bool visit_maybe_own(const struct visit_world *world, const struct feed_user *u,
         return false;
     }
     bool known = u->namespaces_hash != 0 && u->namespaces_hash == world->namespaces.hash;
-    return !known || namespaces_own(&world->namespaces, name);
+    return !known || namespaces_own(&world->namespaces, name) ||
+           feed_config_is_public(world->config, u->name, name);
 }
 
 bool visit_box_differs(struct visit *v, const struct visit_box *b)
@@ -401,6 +411,7 @@ static struct deletions count_losses(const struct visit *v)
                             .came = b->uidnext > b->had_uidnext ? b->uidnext - b->had_uidnext : 0,
                             .had = b->had,
                             .has = b->messages,
+                            .lost_today = d.day.since_ms != 0 ? b->lost_today : 0,
                         });
     }
     return d;
@@ -418,9 +429,13 @@ void visit_judge_losses(struct visit *v)
     enum deletions_limit limit = deletions_judge(&d, &store);
     v->lost = deletions_lost(&d);
     v->had = d.had;
-    /* What a copy loses is only absent there. */
-    if (limit != DELETIONS_PASS && v->user->leads && !v->user->holding &&
-        w->config->mass_deletions == MASS_DELETIONS_HOLD) {
+    if (!v->user->leads || w->config->mass_deletions != MASS_DELETIONS_HOLD) {
+        return; /* what a copy loses is only absent there */
+    }
+    if (limit == DELETIONS_PASS && deletions_wait(&d)) {
+        v->user->copy.keeps_until_ms = uv_now(w->loop) + DELETIONS_WAIT_MS;
+    }
+    if (limit != DELETIONS_PASS && !v->user->holding) {
         v->user->holding = true;
         log_warn("event=feed.deletions_held user=%s messages=%llu of=%llu folders=%u limit=%s",
                  v->user->name, (unsigned long long)v->lost, (unsigned long long)d.had,
@@ -434,6 +449,15 @@ static void note_losses(struct visit *v)
     struct visit_world *w = v->world;
     uint64_t now_ms = uv_now(w->loop);
     if (!v->user->holding) {
+        for (uint32_t i = 0; v->lost > 0 && i < v->boxes_n; i++) {
+            const struct visit_box *b = &v->boxes[i];
+            struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
+            uint32_t fewer = b->had > b->messages ? b->had - b->messages : 0;
+            if (m != NULL) {
+                m->lost_today = (v->user->day.since_ms != 0 ? m->lost_today : 0) +
+                                (fewer < v->lost ? fewer : (uint32_t)v->lost);
+            }
+        }
         deletions_note(&v->user->day, now_ms, v->had, v->lost);
         deletions_note(&w->day, now_ms, w->messages, v->lost);
     }
@@ -679,6 +703,12 @@ void visit_advance(struct visit *v)
         case VISIT_CURSORS:
             listing_start(v);
             break;
+        case VISIT_QUICK: /* it was not enough */
+            forget_boxes(v);
+            imap_pull_deinit(&v->pull);
+            v->digest = 0;
+            listing_start(v);
+            break;
         case VISIT_LISTING:
             after_listing(v);
             break;
@@ -717,7 +747,10 @@ enum status visit_start(struct visit *v, struct visit_world *world, struct feed_
     world->counters->visits++;
     v->step = VISIT_CURSORS;
     v->first = !user->loaded;
-    if (user->loaded) {
+    if (v->dovecot != NULL && user->loaded && user->failures == 0 && !user->holding &&
+        !v->subscriptions_wanted) {
+        visit_quick_start(v);
+    } else if (user->loaded) {
         visit_advance(v);
     } else {
         visit_ask(v, ASK_CURSORS);

@@ -3,6 +3,8 @@
  *
  *   CURSORS   The visit asks the cluster where this store's mailboxes stand. It skips this step
  *             when the roster knows.
+ *   QUICK     Only where mail is copied, and new mail is expected: a cheaper way to report it
+ *             (visit_quick.c).
  *   LISTING   doveadm mailbox status -u USER prints names, GUIDs and where Dovecot stands. A
  *             second listing looks for mailboxes that the cluster has and the first one lacks,
  *             because they may have been renamed under it. Only what both lack counts as
@@ -87,6 +89,7 @@ enum visit_end {
 };
 enum visit_step {
     VISIT_CURSORS,
+    VISIT_QUICK,
     VISIT_LISTING,
     VISIT_DELETED,
     VISIT_SESSION,    /* between two mailboxes */
@@ -101,8 +104,8 @@ struct visit_box { /* one row of the listing */
     uint32_t uidvalidity, uidnext;
     uint64_t highestmodseq;
     uint32_t messages;
-    uint32_t had, had_uidnext; /* as the last report has it */
-    char *name;                /* the server's separator */
+    uint32_t had, had_uidnext, lost_today; /* as the last report has it */
+    char *name;                            /* the server's separator */
     bool visited;
 };
 
@@ -121,6 +124,8 @@ struct visit {
     bool first;      /* the cluster's cursors were not known before */
     bool reported;   /* something that the cluster did not have */
     struct uuid query_after;
+    struct dsync *dovecot; /* for QUICK; borrowed. NULL: the step is left out */
+    uint64_t digest;       /* if QUICK was enough: of what it saw (node/bodies/dsync_state.h) */
     /* the child */
     struct child child;
     struct listing listing;

@@ -238,6 +238,10 @@ static void refused(struct visit *v)
         visit_over(v, VISIT_LEASE_HELD, "another feed reports this user: %s", holder);
         return;
     }
+    if (v->step == VISIT_QUICK) {
+        visit_advance(v);
+        return;
+    }
     log_error("event=feed.refused user=%s mailbox=\"%s\" status=%s text=\"%s\"", v->user->name,
               v->box_name, status_name(s), text);
     if (v->ask.kind == ASK_SLICE &&

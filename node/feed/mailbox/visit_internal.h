@@ -1,4 +1,4 @@
-/* Between the three files of a visit. */
+/* Between the files of a visit. */
 #ifndef MQ_NODE_FEED_VISIT_INTERNAL_H
 #define MQ_NODE_FEED_VISIT_INTERNAL_H
 
@@ -16,6 +16,12 @@ void visit_ask_init(struct visit *v);
 void visit_ask(struct visit *v, int kind);
 /* Nothing is open any more: the visit is done. */
 void visit_closed(struct visit *v);
+void visit_add_box(struct visit *v, const struct listing_row *row);
+void visit_quick_start(struct visit *v);
+/* v->box, for the mailbox box_at as v->pull has read it. */
+void visit_fill_box(struct visit *v, bool subscribed);
+/* Submits the page of v->pull. */
+void visit_report_page(struct visit *v);
 void visit_session_start(struct visit *v);
 void visit_session_advance(struct visit *v);
 /* The cluster refuses this mailbox. The visit goes on with the user's others. */

@@ -91,8 +91,9 @@ static void write_commands(struct visit *v)
 
 /* ---- pages ---- */
 
-static void fill_box(struct visit *v, const struct visit_box *b)
+void visit_fill_box(struct visit *v, bool subscribed)
 {
+    const struct visit_box *b = &v->boxes[v->box_at];
     visit_report_name(v, b->name, v->box_name);
     v->box = (struct report_box){.user = v->user->name,
                                  .store = v->world->config->store,
@@ -103,7 +104,7 @@ static void fill_box(struct visit *v, const struct visit_box *b)
                                  .highestmodseq = v->pull.highestmodseq,
                                  .from_modseq = v->pull.plan.from_modseq,
                                  .to_modseq = v->pull.plan.to_modseq,
-                                 .subscribed = imap_pull_subscribed(&v->pull, b->name),
+                                 .subscribed = subscribed,
                                  .hold = v->user->holding};
 }
 
@@ -126,22 +127,27 @@ static void judge_again(struct visit *v, struct visit_box *b)
     }
 }
 
-/* false: there is nothing to report, the reading goes on. */
-static bool report_page(struct visit *v)
+void visit_report_page(struct visit *v)
 {
-    struct visit_box *b = &v->boxes[v->box_at];
-    judge_again(v, b);
-    fill_box(v, b);
-    if (v->step == VISIT_DISCARDING || page_says_nothing(v, b)) {
-        return false;
-    }
     v->world->counters->pages++;
     v->world->counters->messages += v->pull.page.messages_n;
     v->world->counters->vanished += v->pull.page.vanished_n;
     v->slice_last_max = UINT32_MAX;
     v->slice = report_slice(&v->pull.page, v->pull.page.first_uid, UINT32_MAX);
-    child_pause(&v->child);
     visit_ask(v, ASK_SLICE);
+}
+
+/* false: there is nothing to report, the reading goes on. */
+static bool report_page(struct visit *v)
+{
+    struct visit_box *b = &v->boxes[v->box_at];
+    judge_again(v, b);
+    visit_fill_box(v, imap_pull_subscribed(&v->pull, b->name));
+    if (v->step == VISIT_DISCARDING || page_says_nothing(v, b)) {
+        return false;
+    }
+    child_pause(&v->child);
+    visit_report_page(v);
     return true;
 }
 
@@ -226,6 +232,10 @@ void visit_slice_applied(struct visit *v, const struct report_place *place)
         visit_ask(v, ASK_SLICE);
         return;
     }
+    if (v->step == VISIT_QUICK) {
+        visit_reported(v);
+        return;
+    }
     child_resume(&v->child);
     visit_session_advance(v);
 }
@@ -284,7 +294,8 @@ static void say_sizeless(struct visit *v, const char *name)
 
 static bool wanted(struct visit *v, const struct visit_box *b)
 {
-    if (!namespaces_own(&v->pull.namespaces, b->name) ||
+    if (!(namespaces_own(&v->pull.namespaces, b->name) ||
+          feed_config_is_public(v->world->config, v->user->name, b->name)) ||
         !visit_maybe_own(v->world, v->user, b->name)) {
         return false;
     }

@@ -576,7 +576,7 @@ static void new_numbers_are_one_command_whatever_the_mailbox_is_called(void)
 
 static void removes_the_folder(int fd)
 {
-    hears(fd, "\tanna\tmailbox list\t--\t" WORK_REJOIN "\n");
+    hears(fd, "\tanna\tmailbox list\t--\t" WORK_REJOIN "%\n");
     says(fd, WORK_REJOIN "\t\n+\n");
     hears(fd, "\tanna\tmailbox delete\t--\t" WORK_REJOIN "\n");
     says(fd, "\n+\n");

@@ -17,6 +17,8 @@ static void only_hosts_of_the_configured_store_copy_mail_here(void)
     CHECK(!gate_admits(&c, &who));
 }
 
+static bool continues;
+
 /* One mailbox, in Shanghai for the second time: its stores have reported these numbers. */
 static enum mail_end judge(uint64_t home_messages, uint32_t home_uidnext, uint64_t messages,
                            uint32_t uidnext, uint64_t generation)
@@ -43,7 +45,7 @@ static enum mail_end judge(uint64_t home_messages, uint32_t home_uidnext, uint64
     r.mailboxes = boxes;
     r.n_mailboxes = 1;
     r.applied_ms = 100001;
-    return gate_judge(&r, "shanghai", "beijing");
+    return gate_judge(&r, "shanghai", "beijing", continues);
 }
 
 static void mail_that_a_former_home_kept_is_noticed_at_once(void)
@@ -55,6 +57,9 @@ static void mail_that_a_former_home_kept_is_noticed_at_once(void)
     CHECK_EQ(judge(10, 1011, 13, 1013, 2), MAIL_END_DIVERGED);
     /* A first home has left no gap in the numbers. */
     CHECK_EQ(judge(10, 1011, 13, 1011, 1), MAIL_END_DONE);
+    /* The home has deleted new messages after their run, and before its report. */
+    continues = true;
+    CHECK_EQ(judge(10, 1011, 13, 1011, 2), MAIL_END_DONE);
 }
 
 CHECK_MAIN

@@ -11,12 +11,12 @@
 #include "node/local/local_address.h"
 #include "tests/lib/check.h"
 
-static char user[USER_NAME_MAX + 1];
+static struct hint hint;
 static size_t used;
 
 static enum status take(const char *text)
 {
-    return hint_request_take((const uint8_t *)text, strlen(text), &used, user);
+    return hint_request_take((const uint8_t *)text, strlen(text), &used, &hint);
 }
 
 static const char event[] =
@@ -28,14 +28,15 @@ static const char event[] =
 static void an_event_of_dovecot_names_its_user(void)
 {
     CHECK_OK(take(event));
-    CHECK_STR_EQ(user, "anna@x.org");
+    CHECK_STR_EQ(hint.user, "anna@x.org");
+    CHECK(!hint.delivery);
     CHECK_EQ(used, sizeof(event) - 1);
 }
 
 static void a_request_in_pieces_is_one_when_it_is_whole(void)
 {
     for (size_t n = 0; n + 1 < sizeof(event); n++) {
-        CHECK_EQ(hint_request_take((const uint8_t *)event, n, &used, user), STATUS_BUSY);
+        CHECK_EQ(hint_request_take((const uint8_t *)event, n, &used, &hint), STATUS_BUSY);
     }
 }
 
@@ -52,29 +53,29 @@ static void other_notifiers_have_the_user_on_top(void)
 {
     CHECK_OK(take(
         "PUT /x HTTP/1.1\r\nContent-Length: 34\r\n\r\n{\"user\":\"bo\",\"event\":\"messageNew\"}"));
-    CHECK_STR_EQ(user, "bo");
+    CHECK_STR_EQ(hint.user, "bo");
 }
 
 static void what_names_no_user_is_answered_and_nothing_else(void)
 {
     CHECK_OK(take("GET / HTTP/1.1\r\n\r\n"));
-    CHECK_STR_EQ(user, "");
+    CHECK_STR_EQ(hint.user, "");
     CHECK_OK(take("POST / HTTP/1.1\r\nContent-Length: 4\r\n\r\n[1,2"));
-    CHECK_STR_EQ(user, "");
+    CHECK_STR_EQ(hint.user, "");
     CHECK_OK(take("POST / HTTP/1.1\r\nContent-Length: 12\r\n\r\n{\"user\":\"-\"}"));
-    CHECK_STR_EQ(user, ""); /* no name a feed can use */
+    CHECK_STR_EQ(hint.user, ""); /* no name a feed can use */
     CHECK_OK(take("POST / HTTP/1.1\r\nContent-Length: 10\r\n\r\n{\"user\":7}"));
-    CHECK_STR_EQ(user, "");
+    CHECK_STR_EQ(hint.user, "");
 }
 
 static void events_may_come_alone_one_a_line(void)
 {
     static const char lines[] = "{\"fields\":{\"user\":\"anna\"}}\n{\"user\":\"bo\"}\n{\"us";
     CHECK_OK(take(lines));
-    CHECK_STR_EQ(user, "anna");
+    CHECK_STR_EQ(hint.user, "anna");
     size_t first = used;
     CHECK_OK(take(lines + first));
-    CHECK_STR_EQ(user, "bo");
+    CHECK_STR_EQ(hint.user, "bo");
     CHECK_EQ(take(lines + first + used), STATUS_BUSY);
     static char endless[HINT_BODY_MAX + 1];
     memset(endless, '{', HINT_BODY_MAX);
@@ -110,8 +111,9 @@ static void hints_are_taken_on_this_host_only(void)
     }
 }
 
-static void on_user(struct hints *h, const char *name)
+static void on_user(struct hints *h, const struct hint *heard_of)
 {
+    const char *name = heard_of->user;
     snprintf(h->arg, USER_NAME_MAX + 1, "%s", name);
 }
 
