@@ -27,7 +27,7 @@ fi
 name=${1%.sh}
 shift
 file=docs/proof.d/$name.sh
-if [[ ! $name =~ ^[a-z0-9-]+/[a-z0-9-]+$ || ! -x $file ]]; then
+if [[ ! $name =~ ^[a-z0-9-]+/[a-z0-9.-]+$ || ! -x $file ]]; then
     echo "proof.sh: there is no proof '$name'; there are:" >&2
     list >&2
     exit 2

@@ -354,6 +354,9 @@ static enum status on_home_node(struct brake *b, const struct dsync_item *item, 
     struct bytes value[ITEM_FIELDS];
     memcpy(value, item->value, sizeof(value));
     value[ITEM_RENAMED] = value[ITEM_SUBSCRIPTION] = far_future;
+    if (b->flat && value[ITEM_MAILBOX].data == NULL) { /* the copy would make a mailbox of it */
+        value[ITEM_EXISTENCE] = (struct bytes){(const uint8_t *)"n", 1};
+    }
     enum status status = add_node(b, &b->home_tree, item);
     return status != OK ? status : dsync_stream_write(&b->home, 'N', value, out);
 }

@@ -55,20 +55,6 @@ void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why)
     }
 }
 
-static bool has_seen(const struct copy_user *u, uint64_t digest)
-{
-    return dsync_state_digest((struct bytes){u->dsync.data, u->dsync.size}) == digest;
-}
-
-void copier_mark_seen(struct copier *c, struct copy_user *u, uint64_t digest)
-{
-    if (u->state == COPY_RUNS) {
-        u->digest = digest;
-    } else if (!has_seen(u, digest)) {
-        copier_mark(c, u, COPY_CHANGED);
-    }
-}
-
 /* The user's rest or patience ends. */
 static void wake(struct copier *c, struct copy_user *u)
 {
@@ -78,6 +64,22 @@ static void wake(struct copier *c, struct copy_user *u)
         u->state = COPY_IDLE;
     }
     copier_mark(c, u, COPY_CHANGED);
+}
+
+static bool has_seen(const struct copy_user *u, uint64_t digest)
+{
+    return dsync_state_digest((struct bytes){u->dsync.data, u->dsync.size}) == digest;
+}
+
+void copier_reported(struct copier *c, struct copy_user *u, uint64_t digest)
+{
+    if (u->awaits_report) {
+        wake(c, u);
+    } else if (u->state == COPY_RUNS && digest != 0) {
+        u->digest = digest;
+    } else if (digest == 0 || !has_seen(u, digest)) {
+        copier_mark(c, u, COPY_CHANGED);
+    }
 }
 
 void copier_touch(struct copier *c, struct copy_user *u)
@@ -215,7 +217,8 @@ static void user_failed(struct copier *c, struct copy_user *u, enum mail_end end
     if (u->failures >= COPIER_TROUBLE_FAILURES) {
         say_not_copied(c, u, end);
     }
-    if (end == MAIL_END_HOME_LOST) {
+    u->awaits_report = end == MAIL_END_HOME_LOST;
+    if (u->awaits_report) {
         c->suspect(c, u);
     }
     u->again = false;
@@ -499,7 +502,7 @@ static void begin_run(struct copier_lane *l, struct copy_user *u)
     }
     l->user = u;
     u->state = COPY_RUNS;
-    u->again = false;
+    u->again = u->awaits_report = false;
     u->digest = 0;
     runner_start(&l->runner, &run);
 }

@@ -73,7 +73,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     enum copy_reason why;
     bool important;          /* set by the owner */
     uint64_t keeps_until_ms; /* the same: until then the copy deletes nothing */
-    uint64_t digest;         /* of the last copier_mark_seen() during its run; 0: none */
+    uint64_t digest;         /* of the last copier_reported() during its run; 0: none */
+    bool awaits_report;      /* the gate has refused its last run, because the record was behind */
     bool slow;               /* its last run took long */
     bool again;              /* changed during its run */
     unsigned failures;
@@ -138,8 +139,9 @@ struct copier {
 /* NO_MEMORY: nothing is open. */
 enum status copier_start(struct copier *c);
 void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why);
-/* The same for COPY_CHANGED, unless a run sees the user like that (dsync_state.h). */
-void copier_mark_seen(struct copier *c, struct copy_user *u, uint64_t digest);
+/* The feed has reported changes. They need no run if one sees the user as this digest says
+ * (dsync_state.h); 0: there is none. */
+void copier_reported(struct copier *c, struct copy_user *u, uint64_t digest);
 /* The partner in the configuration has changed. The owner forgets or marks its users. */
 void copier_redial(struct copier *c);
 /* An administrator may have ordered something for this user. */

@@ -25,7 +25,7 @@ static void settle(struct dsync *d, enum dsync_end end, const char *why)
 {
     if (d->end == DSYNC_RUNS) {
         d->end = end;
-        snprintf(d->why, sizeof(d->why), "%s", why);
+        text_format(d->why, sizeof(d->why), "%s", why);
         text_clean(d->why);
     }
 }

@@ -12,24 +12,19 @@ static bool copies(const struct feed *f)
     return f->config.copy_store[0] != '\0' && f->copier.lanes_n > 0 && f->state == FEED_RUNS;
 }
 
-static void mark(struct feed *f, struct feed_user *u, enum copy_reason why)
-{
-    u->copy.important = user_filter_matches(&f->config.important_users, u->name);
-    copier_mark(&f->copier, &u->copy, why);
-}
-
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v)
 {
+    u->copy.important = user_filter_matches(&f->config.important_users, u->name);
     if (!copies(f)) {
         return;
     }
     u->misled = v->reported ? 0 : u->misled + (v->dovecot != NULL);
     if (v->end == VISIT_UNKNOWN_USER || !u->leads) {
         copier_forget(&f->copier, &u->copy);
-    } else if (v->reported && v->digest != 0) {
-        copier_mark_seen(&f->copier, &u->copy, v->digest);
-    } else if (v->reported || v->first) {
-        mark(f, u, v->first ? COPY_UNKNOWN : COPY_CHANGED);
+    } else if (v->first && !u->copy.awaits_report) {
+        copier_mark(&f->copier, &u->copy, COPY_UNKNOWN);
+    } else if (v->reported) {
+        copier_reported(&f->copier, &u->copy, v->digest);
     }
 }
 
@@ -49,7 +44,7 @@ bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
         u->misled >= FEED_MISLED_MAX) {
         return false;
     }
-    mark(f, u, COPY_CHANGED);
+    copier_mark(&f->copier, &u->copy, COPY_CHANGED);
     visit_quickly(f, u);
     return true;
 }
@@ -132,7 +127,7 @@ static void begin_again(void *arg, struct feed_user *u)
     struct feed *f = arg;
     copier_forget(&f->copier, &u->copy);
     if (copies(f) && u->leads) {
-        mark(f, u, COPY_UNKNOWN);
+        copier_mark(&f->copier, &u->copy, COPY_UNKNOWN);
     }
 }
 

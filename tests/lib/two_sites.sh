@@ -10,6 +10,9 @@
 #                                 TWO_SITES_KINDS='2.3/maildir 2.4/mdbox' chooses version and format
 #                                 for Beijing and Shanghai. TWO_SITES_UNPAIRED=yes: no [copy] to
 #   two_sites_feed SITE           starts its mailfeed (again); the log is DIR/feed-SITE.log
+#   two_sites_pair                clusterctl copy pair
+#   two_sites_kinds SEED          four lines for TWO_SITES_KINDS: each pair of versions and each
+#                                 format. Dovecot 2.4 beside 2.3 needs root and docker
 #   two_sites_kill SITE           kill -9 of its mailfeed
 #   two_sites_end                 stops all; for a trap
 #   on SITE COMMAND...            with the Dovecot programs of this site
@@ -98,6 +101,22 @@ two_sites_feed() {
     "$CLUSTER_BIN/mailfeed" "$file" >>"$TWO_SITES/feed-$site.log" 2>&1 </dev/null &
     TWO_SITES_PID[$site]=$!
     disown
+}
+
+two_sites_pair() {
+    cluster_ctl copy pair "beijing@localhost:${TWO_SITES_PORT[beijing]}" "shanghai@localhost:${TWO_SITES_PORT[shanghai]}" \
+        --confirm beijing --reason test
+}
+
+two_sites_kinds() {
+    local formats=(maildir sdbox mdbox) versions=("$(dovecot_version)") home copy n=$(($1 % 9))
+    [[ ${versions[0]} == 2.3 && $(id -u) -eq 0 ]] && docker version >/dev/null 2>&1 && versions+=(2.4)
+    for home in "${versions[0]}" "${versions[-1]}"; do
+        for copy in "${versions[0]}" "${versions[-1]}"; do
+            echo "$home/${formats[n % 3]} $copy/${formats[(n + $1 % 9 / 3) % 3]}"
+            n=$((n + 1))
+        done
+    done
 }
 
 two_sites_kill() { kill -KILL "${TWO_SITES_PID[$1]}" 2>/dev/null; }

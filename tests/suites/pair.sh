@@ -11,7 +11,7 @@ CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}
 . tests/lib/suite.sh
 two_sites_suite pair
 ANNA=anna@beijing.test BOSS=boss@beijing.test
-# Beijing's mail has the prefix of an old Courier, and an archive on another volume.
+# The mail has the prefix of an old Courier, and an archive on another volume.
 namespaces() {
     local place='location = maildir:~/archive'
     [[ $(dovecot_version) == 2.3 ]] || place='mail_path = ~/archive'
@@ -28,10 +28,6 @@ two_sites_start "$D" $ANNA $BOSS || exit 1
 save() { { printf 'Subject: x\n\n' && head -c "${3:-10}" /dev/urandom | base64; } | at beijing save -u "$1" -m "$2"; }
 beijing_has() { { cluster_ctl -o json copy status || true; } | jq -e ".data.stores[] | select(.store == \"beijing\") | $1" >/dev/null; }
 says() { [[ $(cluster_ctl "${@:2}" 2>&1 | tr -s ' \n' ' ') == *$1* ]]; }
-pair() {
-    cluster_ctl copy pair "beijing@localhost:${TWO_SITES_PORT[beijing]}" "shanghai@localhost:${TWO_SITES_PORT[shanghai]}" \
-        --confirm beijing --reason test
-}
 off() { cluster_ctl copy off --confirm beijing --reason test && until_ 30 beijing_has '.to == null'; }
 public_at() { at "$1" -f tab fetch -u $ANNA 'mailbox uid guid' mailbox 'Public/*'; }
 public_is_equal() { [[ $(public_at beijing) == *Public/News* && $(public_at beijing) == "$(public_at shanghai)" ]]; }
@@ -45,7 +41,7 @@ the_only_choice_is_proposed() {
         says 'name two mail stores' copy pair beijing beijing --plan && says 'no feed of store' copy pair beijing rome --plan
 }
 a_first_copy_is_limited_and_shows_its_progress() {
-    pair && until_ 60 beijing_has '.eta_seconds > 3 and .bytes_per_second < 600000' &&
+    two_sites_pair && until_ 60 beijing_has '.eta_seconds > 3 and .bytes_per_second < 600000' &&
         ends 10 cluster_ctl copy status && says 'mail of beijing:*ETA [0-9]' lag --eta &&
         until_ 30 mail_equal $BOSS && ! mail_equal $ANNA >/dev/null
 }
@@ -59,11 +55,11 @@ public_folders_are_restored() {
 }
 copying_stops_and_goes_on() {
     off && save $ANNA INBOX && until_ 30 says 'YELLOW MAIL_ONCE*copy pair' status && ! mail_equal $ANNA >/dev/null &&
-        pair && becomes_equal $ANNA
+        two_sites_pair && becomes_equal $ANNA
 }
 one_storage_is_no_copy() {
     off && sed -i 's,/shanghai/home/,/beijing/home/,' "$D/shanghai/passwd" && dovecot_passwd_changed "$D/shanghai" &&
-        pair && until_ 60 says 'sees the same files' status && ends 10 cluster_ctl status
+        two_sites_pair && until_ 60 says 'sees the same files' status && ends 10 cluster_ctl status
 }
 check "copy pair proposes the only choice, and refuses nonsense" the_only_choice_is_proposed
 check "a first copy keeps its limit, shows its progress, and delays no important user" a_first_copy_is_limited_and_shows_its_progress

@@ -1,12 +1,12 @@
 #!/bin/bash
 # Random IMAP operations at two sites, with kills and cuts: both stores end up equal
 #
-# Arguments: the number of runs (3), and the operations of each (1000). Half of the users are at
-# home in Beijing, half in Shanghai. Feeds, nodes and Dovecots are killed with -9 at random, and the
-# connections between the feeds are reset.
+# Arguments: the number of runs (4), and the operations of each (1000). Four runs have each pair of
+# Dovecot 2.3 and 2.4, and each format. Half of the users are at home in Beijing, half in Shanghai.
+# Feeds, nodes and Dovecots are killed with -9 at random, and connections between feeds are reset.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
-runs=${1:-3} operations=${2:-1000}
+runs=${1:-4} operations=${2:-1000}
 export LC_ALL=C
 CLUSTER_BIN=$MQ_BUILD/bin
 . tests/lib/cluster.sh
@@ -57,7 +57,7 @@ one_accident() {
             killed[node]=$((killed[node] + 1)) ;;
         3)
             dovecot_kill "$D/$site"
-            dovecot -c "$D/$site/dovecot.conf"
+            two_sites_dovecot "$site"
             killed[dovecot]=$((killed[dovecot] + 1)) ;;
         *)
             ss -K state established dst 127.0.0.1 dport = "${TWO_SITES_PORT[$site]}" >/dev/null 2>&1
@@ -65,16 +65,20 @@ one_accident() {
     esac
 }
 
-# BLUE after a kill: a shard has a new leader.
-status_is_ok() {
-    [[ $(cluster_ctl status) =~ ^(OK|BLUE)\ all\ recorded\ mail\ exists\ at\ two\ sites ]]
+change_attributes() {
+    local user site
+    for user in "${USERS[@]}"; do site=${user#*@} && set_attributes "${site%.test}" "$user" || return 1; done
+}
+attributes_equal() {
+    local user
+    for user in "${USERS[@]}"; do diff <(attributes_at beijing "$user") <(attributes_at shanghai "$user") || return 1; done
 }
 
 one_run() { # SEED
     local pid user from
     RANDOM=$(($1 % 32768)) clients=()
     D=$(mktemp -d /tmp/mqce.XXXXXX) && chmod 711 "$D" # Dovecot has users of its own
-    two_sites_start "$D" "${USERS[@]}" || return 1
+    TWO_SITES_DOVECOT=dovecot_attributes two_sites_start "$D" "${USERS[@]}" && until_ 5 change_attributes || return 1
     start_clients beijing "$1"
     start_clients shanghai $(($1 + 1))
     while clients_run; do
@@ -85,20 +89,23 @@ one_run() { # SEED
     clients=() from=$SECONDS
     cluster_wait 60 || return 1
     until_ 120 mail_equal "${USERS[@]}" >"$D/differs" || { mail_equal "${USERS[@]}"; return 1; }
+    change_attributes && until_ 120 attributes_equal >/dev/null || { attributes_equal; return 1; }
     echo "equal after $((SECONDS - from)) s"
     # What a killed Dovecot could not read is read again after an hour, or when somebody asks.
     for user in "${USERS[@]}"; do cluster_ctl mailbox touch "$user" INBOX >/dev/null; done
-    until_ 120 status_is_ok || { cluster_ctl status; return 1; }
+    until_ 120 all_mail_is_twice || { cluster_ctl status; return 1; }
     echo "status is OK after $((SECONDS - from)) s"
 }
 
 messages=0 seeds=()
+mapfile -t pairs < <(two_sites_kinds "$MQ_SEED")
 for ((run = 0; run < runs; run++)); do
     seed=$(((MQ_SEED + run * 7919) % 1000003))
     seeds+=("$seed")
-    echo "run $((run + 1)) of $runs, seed $seed"
+    TWO_SITES_KINDS=${pairs[run % 4]}
+    echo "run $((run + 1)) of $runs, seed $seed, $TWO_SITES_KINDS"
     if ! one_run "$seed"; then
-        grep -hv 'event=feed.status\|full_compare' "$D"/feed-*.log | tail -n 40
+        two_sites_logs
         echo "copies/equal: seed $seed: the stores differ, or the cluster is not OK"
         exit 1
     fi
@@ -109,6 +116,6 @@ for ((run = 0; run < runs; run++)); do
     rm -rf "$D"
     D=''
 done
-echo "copies/equal: $runs runs of $operations operations, seeds ${seeds[*]}: $messages messages" \
+echo "copies/equal: $runs runs of $operations operations, seeds ${seeds[*]},$(printf ' (%s)' "${pairs[@]:0:runs}"): $messages messages" \
     "equal at both sites; killed: ${killed[feed]} feeds, ${killed[node]} nodes," \
     "${killed[dovecot]} Dovecots; ${killed[cut]} connections cut"

@@ -2,8 +2,7 @@
 # Eight accidents at the home of mail take nothing from the copy, and an ordinary day holds nobody
 #
 # Each message has a name of its own. After each accident the names are looked for in the files of
-# both stores. A message may only be missing if the users deleted it. Two accidents happen slowly.
-# Their beginning looks like an ordinary day, so some messages are lost before the rest is held.
+# both stores. A message may only be missing if the users deleted it.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 export LC_ALL=C
@@ -17,8 +16,6 @@ RANDOM=$((MQ_SEED % 32768))
 D=$(mktemp -d /tmp/mqnd.XXXXXX) && chmod 711 "$D" # Dovecot has users of its own
 ENCRYPTED_USERS=25 ENCRYPTED_FOLDERS=20
 FAST=6000    # messages that are deleted at 50 a second
-DAY_MAX=1100 # what may follow of them: the limit of a day, and what went between two reports
-SEEN_MAX=400 # a fifth of the encrypted messages: a look may fall into the middle of it
 accidents=0 failed=0
 declare -A deleted=()
 clean_up() {
@@ -74,12 +71,12 @@ copied() { mail_equal "$@" >/dev/null 2>&1; }
 count_at() { at "$1" -f flow mailbox status -u "$2" messages "$3" 2>/dev/null | sed 's/.*messages=//'; }
 
 # What an accident did to a user's mail.
-judge() { # WHAT MAY_BE_MISSING USER...
-    local what=$1 most=$2 lost
-    shift 2
+judge() { # WHAT USER...
+    local what=$1 lost
+    shift
     lost=$(missing "$@")
     accidents=$((accidents + 1))
-    [[ $lost -le $most ]] || { failed=$((failed + 1)) && echo -n "does not hold: "; }
+    [[ $lost -le 0 ]] || { failed=$((failed + 1)) && echo -n "does not hold: "; }
     echo "$what: $lost messages are in neither store ($SECONDS s)"
 }
 expect() { # WHAT COMMAND...
@@ -133,19 +130,19 @@ mv "$D/beijing/home/$volume" "$D/away"
 for _ in 1 2; do printf 'Subject: x\n\nx\n' | dovecot_deliver $volume; done
 expect "status names $volume" until_ 60 names_user $volume
 sleep 5
-judge 'the volume is not mounted' 0 $volume
+judge 'the volume is not mounted' $volume
 put "$D/away" "$D/beijing/home/$volume"
 
 sed -i "/^$layout:/s,userdb_mail=.*,," "$D/beijing/passwd"
 dovecot_passwd_changed "$D/beijing"
 expect "the folders of $layout are held" until_ 60 held $layout
-judge 'the layout is lost' 0 $layout
+judge 'the layout is lost' $layout
 
 fill beijing $half INBOX 300 # a run begins
 sleep 0.5
 find "$(maildir beijing $half INBOX)"/{cur,new} -type f | sort | head -n 1000 | xargs rm -f
 expect "the messages of $half are held" until_ 60 held $half
-judge 'half of a mailbox is removed with rm' 0 $half
+judge 'half of a mailbox is removed with rm' $half
 
 for ((i = 0; i < FAST / 50; i++)); do
     at beijing expunge -u $fast mailbox INBOX uid $((i * 50 + 1)):$((i * 50 + 50)) &
@@ -153,7 +150,7 @@ for ((i = 0; i < FAST / 50; i++)); do
     wait $!
 done
 expect "the messages of $fast are held" until_ 60 held $fast
-judge "50 messages a second are deleted for $((FAST / 50)) seconds" $DAY_MAX $fast
+judge "50 messages a second are deleted for $((FAST / 50)) seconds" $fast
 
 for user in "${encrypted[@]}"; do
     find "$D/beijing/home/$user" \( -path '*/cur/*' -o -path '*/new/*' \) -type f | sort >"$D/files"
@@ -161,7 +158,7 @@ for user in "${encrypted[@]}"; do
 done
 expect 'encrypted mailboxes are held' until_ 60 some_held "${encrypted[@]}"
 sleep 10
-judge "a script encrypts $((ENCRYPTED_USERS * ENCRYPTED_FOLDERS)) mailboxes" $SEEN_MAX "${encrypted[@]}"
+judge "a script encrypts $((ENCRYPTED_USERS * ENCRYPTED_FOLDERS)) mailboxes" "${encrypted[@]}"
 
 fill shanghai $stray INBOX 1
 dovecot_use "$D/shanghai"
@@ -170,14 +167,14 @@ fill beijing $stray INBOX 5
 new_mail_is_copied() { [[ $(count_at shanghai $stray INBOX) -eq 36 ]]; }
 expect "new mail reaches a copy with a stray message" until_ 60 new_mail_is_copied
 expect "status names $stray" until_ 90 names_user $stray
-judge 'the copy gets a message of its own' 0 $stray
+judge 'the copy gets a message of its own' $stray
 
 for ((i = 0; i < 10; i++)); do
     fill beijing $moves INBOX 3
     at beijing mailbox create -u $moves "Moved$i" && at beijing move -u $moves "Moved$i" mailbox INBOX uid $((i * 3 + 1)):$((i * 3 + 3))
 done
 expect "the moved mail of $moves is equal at both sites" until_ 60 copied $moves
-judge 'mail moves during runs' 0 $moves
+judge 'mail moves during runs' $moves
 
 kill -STOP "${TWO_SITES_PID[beijing]}"
 cluster_ctl home set $old --to shanghai --old-host-is-off test --confirm shanghai --reason test >/dev/null ||
@@ -189,7 +186,10 @@ at beijing expunge -u $old mailbox INBOX uid 1:20
 kill -CONT "${TWO_SITES_PID[beijing]}"
 new_mail_comes_back() { [[ $(count_at beijing $old INBOX) -ge 15 ]]; }
 expect "the old home of $old becomes a copy" until_ 90 new_mail_comes_back
-judge 'a feed with an old generation comes back' 0 $old
+judge 'a feed with an old generation comes back' $old
+
+sleep 30 # deletions that only waited have reached the copy by now
+expect "all messages are still there at the end" test "$(missing "${all[@]}")" -le 0
 
 clean_up
 trap - EXIT

@@ -1,13 +1,19 @@
 #!/bin/bash
-# 100 messages that only a lost site has come home once, while the home goes on and feeds are killed
+# store rejoin and copy restore lose and double nothing, while mail comes and feeds are killed
 #
-# Argument: the number of runs (5), each with its own seed.
+# Runs the suites rejoin and mend with each pair of Dovecot 2.3 and 2.4, and each format.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
-runs=${1:-5}
-for ((run = 0; run < runs; run++)); do
-    CLUSTER_BIN=$MQ_BUILD/bin MQ_SEED=$(((MQ_SEED + run * 7919) % 1000003)) bash tests/suites/rejoin.sh || exit 1
+. tests/lib/dovecot.sh
+. tests/lib/two_sites.sh
+mapfile -t pairs < <(two_sites_kinds "$MQ_SEED")
+for run in "${!pairs[@]}"; do
+    for suite in rejoin mend; do
+        TWO_SITES_KINDS=${pairs[run]} CLUSTER_BIN=$MQ_BUILD/bin MQ_SEED=$(((MQ_SEED + run * 7919) % 1000003)) \
+            tests/suites/$suite.sh || { echo "$suite failed with ${pairs[run]}"; exit 1; }
+    done
 done | tee "$MQ_TMP/rejoin.log"
 [[ ${PIPESTATUS[0]} -eq 0 ]] || exit 1
 ! grep '^skipped' "$MQ_TMP/rejoin.log" || exit 77
-echo "copies/rejoin: $runs times 100 stranded messages and a folder came home, and the store was an exact copy again"
+echo "105 stranded messages came home, and a dead disk was restored with its UIDs; none lost or twice," \
+    "$(grep -o '[0-9]* kills' "$MQ_TMP/rejoin.log" | awk '{ n += $1 } END { print n }') kills, with$(printf ' (%s)' "${pairs[@]}")"

@@ -1,18 +1,20 @@
 #!/bin/bash
-# docs/from-replicator.md, run word by word with two Dovecot 2.3: no message is lost
+# docs/from-replicator.md, word by word from the replicator to Dovecot 2.4: no mail is lost
 #
 # The mail hosts mx1 and mx2 are mount namespaces of this machine: each has its own /etc/dovecot,
 # /var/lib/dovecot, mail and mailfeed. `ssh` and `systemctl` are functions that lead there. A user
-# gets mail all the time.
+# gets mail all the time. The upgrade to Debian 13 replaces Dovecot's programs only.
 set -uo pipefail
 export LC_ALL=C
 cd "$(dirname "$0")/../../.." || exit 1
 CLUSTER_BIN=$MQ_BUILD/bin
 . tests/lib/cluster.sh
+. tests/lib/debian13.sh
 . tests/lib/dovecot.sh
 . tests/lib/mail_host.sh
 . tests/lib/suite.sh
 [[ $(dovecot_version) == 2.3 && $(id -u) -eq 0 ]] || { echo "Dovecot 2.3 and root are needed"; exit 77; }
+NEW=$(debian13_dovecot) || { echo "docker is needed for Dovecot 2.4"; exit 77; }
 declare -A MACHINE=() ADDRESS=([mx1]=127.0.0.11 [mx2]=127.0.0.12)
 SENDER=''
 
@@ -57,12 +59,14 @@ boot() { # HOST
 
 # Debian's configuration with what its administrator has added.
 dovecot_before() { # HOST OTHER
-    cat >"$HOST/$1/etc/dovecot/conf.d/99-site.conf" <<END
-mail_location = maildir:~/Maildir
+    cat >"$HOST/$1/etc/dovecot/local.conf" <<END
 log_path = /var/log/dovecot
 listen = ${ADDRESS[$1]}
 ssl = no
 first_valid_uid = 1
+END
+    cat >"$HOST/$1/etc/dovecot/conf.d/99-site.conf" <<END
+mail_location = maildir:~/Maildir
 passdb {
   driver = passwd-file
   args = /etc/dovecot/users
@@ -155,8 +159,9 @@ attach() { # HOST
     local own=$HOST/$1/etc/mailquorum
     cp "$HOST/mail-prod/mail-$1/"* "$own"
     # What differs from a machine of its own: one network for both, and no user mailfeed.
-    sed -i "s/\[::\]/${ADDRESS[$1]}/; s/^\[feed\]/[postfix]\nenabled = no\n&\nuser = daemon/
+    sed -i "s/^\[feed\]/[postfix]\nenabled = no\n&\nuser = daemon/
         s/^\[dovecot\]/&\nsweep_interval = 2s/" "$own/mailfeed.conf"
+    printf '[copy]\nlisten = %s:7411\n' "${ADDRESS[$1]}" >>"$own/mailfeed.conf"
     ssh "root@$1" systemctl start mailfeed
 }
 
@@ -184,7 +189,7 @@ send() {
     for ((n = 1; ; n++)); do
         [[ ! -e $HOST/enough ]] || break
         printf 'Subject: message %d\n\nbody\n' "$n" |
-            ssh root@mx1 doveadm save -u anna@example.org -m INBOX && echo "message $n" >>"$HOST/sent"
+            ssh root@mx1 doveadm save -u anna@example.org -m INBOX 2>/dev/null && echo "message $n" >>"$HOST/sent"
         sleep 0.5
     done
 }
@@ -207,8 +212,18 @@ grep -q 'remove doveadm_port' "$HOST/said" || fail "the check does not name dove
 run 3
 run 4
 run 5
+# A client downloads nothing again as long as these stay.
+client_view() { ssh root@mx1 doveadm mailbox status -u anna@example.org uidvalidity INBOX && mail_of mx1; }
+client_view | sort >"$HOST/before"
+for host in mx2 mx1; do
+    run 6
+    ssh root@$host "mount --bind $NEW/dovecot /usr/sbin/dovecot && mount --bind $NEW/doveadm /usr/bin/doveadm"
+    run 7
+    [[ $(ssh root@$host dovecot --version) == 2.4* ]] || fail "$host does not run Dovecot 2.4"
+done
+! client_view | sort | comm -13 - "$HOST/before" | grep . || fail "clients would download mail again"
 touch "$HOST/enough"
 wait "$SENDER"
 SENDER=''
 until_ 60 both_have_all || { diff <(mail_of mx1) <(mail_of mx2); fail "a message is missing"; }
-echo "all $(grep -c . "$HOST/sent") messages are at both hosts, once, and under the same numbers"
+echo "all $(grep -c . "$HOST/sent") messages are at both hosts, once, and under the same numbers as before, with Dovecot 2.4"
