@@ -262,7 +262,7 @@ static const struct trouble_row {
      "the mail exists only once: the host of store %n sees the same files as this one",
      "give each site a storage of its own. Two hosts that mount the same one are one mail store"},
     {TROUBLE_COPY_FEED, CAUSE_NONE, "no mail is copied: the feed of store %n does not answer at %n",
-     "check that mailfeed runs there with [copy] listen, and that the firewall lets this host "
+     "check that mailfeed runs there, and that the firewall lets this host "
      "through"},
 };
 

@@ -82,6 +82,14 @@ void copier_reported(struct copier *c, struct copy_user *u, uint64_t digest)
     }
 }
 
+void copier_verified(struct copier *c, struct copy_user *u, uint64_t at_ms)
+{
+    if (u->verify_ms != 0 && at_ms >= u->verify_ms) {
+        u->verify_ms = 0;
+        wake(c, u);
+    }
+}
+
 void copier_touch(struct copier *c, struct copy_user *u)
 {
     list_remove(&u->all);
@@ -103,8 +111,9 @@ void copier_forget(struct copier *c, struct copy_user *u)
     list_remove(&u->all);
     c->checked = c->checked == u ? NULL : c->checked;
     u->again = u->missing = u->held = false;
-    u->since_ms = u->copied_ms = 0;
+    u->since_ms = u->copied_ms = u->verify_ms = 0;
     u->failures = 0;
+    u->storage = STORAGE_UNKNOWN;
     mend_follow(&u->mend, NULL);
     forget_state(c, u);
     trouble_clear(c->troubles, TROUBLE_COPY, u->name);
@@ -258,7 +267,7 @@ static void user_mended(struct copier_lane *l, struct copy_user *u)
     const struct run *r = &l->runner.run;
     bool same_order = u->mend.kind == r->mend.kind && u->mend.ordered_ms == r->mend.ordered_ms;
     forget_state(c, u);
-    if (same_order && r->mend.step == MEND_TIDY) {
+    if (same_order && r->mend.step == MEND_TIDY && r->way == MAIL_TO_COPY) {
         u->missing = false;
         user_copied(c, u, 0, r->end == MAIL_END_DIVERGED ? MAIL_END_DONE : r->end);
         confirm_mend(l, u);
@@ -268,34 +277,30 @@ static void user_mended(struct copier_lane *l, struct copy_user *u)
         u->mend.step = r->reached.step;
         u->mend.after = r->reached.after;
     }
-    if (r->way != MAIL_TO_COPY) {
-        log_info("event=copy.at_home user=%s mailbox=\"%s\" messages=%llu", u->name,
-                 r->mailbox.name,
-                 (unsigned long long)(r->way == MAIL_STRANDED ? l->runner.stranded.n
-                                                              : r->mailbox.messages));
-        c->suspect(c, u);
-    }
     u->failures = 0;
+    if (r->way == MAIL_TO_COPY) {
+        u->verify_ms = now_ms(c);
+        c->verify(c, u);
+        return;
+    }
+    log_info(
+        "event=copy.at_home user=%s mailbox=\"%s\" messages=%llu", u->name, r->mailbox.name,
+        (unsigned long long)(r->way == MAIL_STRANDED ? l->runner.stranded.n : r->mailbox.messages));
+    c->suspect(c, u);
     wait_until(c, u, now_ms(c) + (r->way == MAIL_LOST ? 0 : COPIER_REPORT_MS));
 }
 
 /* ---- lanes ---- */
 
-static void remove_probe(struct copier_lane *l)
-{
-    if (!uuid_zero(&l->runner.run.probe) && l->copier->errand.phase == DSYNC_IDLE) {
-        l->runner.run.probe = (struct uuid){0};
-        (void)dsync_start(&l->copier->errand, DSYNC_PROBE, l->user->name, NULL, NULL);
-    }
-}
-
 /* If deletions have begun to wait since the gate was asked, the record has told it to follow them. */
 static bool on_agreed(struct runner *runner)
 {
     struct copier_lane *l = container_of(runner, struct copier_lane, runner);
-    l->user->again |= !l->copier->apart && l->user->mend.kind != MEND_NONE; /* not with a probe */
-    l->copier->apart = true;
-    remove_probe(l);
+    if (!uuid_zero(&runner->run.probe)) {
+        l->user->again |= l->user->mend.kind != MEND_NONE; /* a run with a probe mends nothing */
+        l->user->storage = STORAGE_APART;
+        l->copier->apart = true;
+    }
     l->copier->name_here(l->copier, runner->run.mailbox.name);
     return runner->run.keeps || now_ms(l->copier) >= l->user->keeps_until_ms;
 }
@@ -313,7 +318,10 @@ static void on_over(struct runner *runner)
     struct copier *c = l->copier;
     struct copy_user *u = l->user;
     const struct run *r = &runner->run;
-    remove_probe(l);
+    if (r->end >= MAIL_END_FAILED && !uuid_zero(&r->probe) && c->errand.phase == DSYNC_IDLE) {
+        (void)dsync_start(&c->errand, DSYNC_PROBE, u->name, NULL, NULL); /* removes it */
+    }
+    u->storage = r->end == MAIL_END_SAME_STORAGE ? STORAGE_SAME : u->storage;
     l->user = NULL;
     u->state = COPY_IDLE;
     c->runs_total++;
@@ -411,11 +419,8 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     if (c->checked == NULL) {
         return false;
     }
-    bool restored = u->mend.kind == MEND_RESTORE;
     if (mend_follow(&u->mend, result->home)) {
-        if (restored) {
-            c->restored(c, u);
-        }
+        forget_state(c, u);
         wake(c, u);
     }
     c->settled = u->state == COPY_IDLE && u->copied_ms != 0 &&
@@ -424,6 +429,9 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         const Mq__StoreCursor *here = user_record_store(result->mailboxes[i], c->config->store);
         level_modseq(c, result->mailboxes[i], here);
         c->only_here += here != NULL ? here->sole_messages : 0;
+        const Mq__StoreCursor *there =
+            user_record_store(result->mailboxes[i], c->config->copy_store);
+        c->only_there += there != NULL ? there->sole_messages + there->diverged : 0;
         c->held_messages += result->mailboxes[i]->held_messages;
     }
     return c->settled;
@@ -436,15 +444,20 @@ static void on_record(struct user_record *r, enum status status)
     if (u == NULL || status != OK || !c->settled || u->state != COPY_IDLE) {
         return;
     }
-    if (u->held ? c->held_messages == 0 && now_ms(c) >= u->keeps_until_ms
-                : u->mend.kind != MEND_NONE) {
+    bool released = u->held && c->held_messages == 0 && now_ms(c) >= u->keeps_until_ms;
+    bool unconfirmed = u->mend.kind != MEND_NONE && now_ms(c) >= u->copied_ms + COPIER_SETTLE_MS;
+    if (unconfirmed || (released && u->mend.kind != MEND_RESTORE)) {
         forget_state(c, u);
         copier_mark(c, u, COPY_CHANGED);
         return;
     }
     if (c->only_here == 0) {
         u->missing = false;
-        trouble_clear(c->troubles, TROUBLE_COPY, u->name);
+        if (c->only_there > 0 && !u->held) {
+            say_not_copied(c, u, MAIL_END_DIVERGED);
+        } else {
+            trouble_clear(c->troubles, TROUBLE_COPY, u->name);
+        }
         return;
     }
     if (now_ms(c) < u->copied_ms + COPIER_SETTLE_MS) {
@@ -481,7 +494,7 @@ static void check_next(struct copier *c)
     if (u != NULL) {
         list_push_back(u->held ? &c->held : &c->all, &u->all);
         c->checked = u;
-        c->only_here = c->held_messages = 0;
+        c->only_here = c->only_there = c->held_messages = 0;
         c->check.user = u->name;
         user_record_ask(&c->check);
     }
@@ -491,11 +504,15 @@ static void check_next(struct copier *c)
 
 static void begin_run(struct copier_lane *l, struct copy_user *u)
 {
-    struct run run = {.user = u->name,
-                      .state = &u->dsync,
-                      .keeps = now_ms(l->copier) < u->keeps_until_ms,
-                      .mend = u->mend};
-    if (!l->copier->apart) {
+    struct run run = {
+        .user = u->name, .state = &u->dsync, .keeps = now_ms(l->copier) < u->keeps_until_ms};
+    if (u->verify_ms == 0 || u->mend.step != MEND_TIDY) {
+        run.mend = u->mend;
+    }
+    /* Until a restore is done, the copy may be the only one that has what the home has lost. */
+    run.keeps = run.keeps || u->mend.kind == MEND_RESTORE;
+    if (!l->copier->apart || u->storage == STORAGE_SAME ||
+        (u->mend.kind != MEND_NONE && u->storage != STORAGE_APART)) {
         struct random r;
         random_init_system(&r);
         random_fill(&r, &run.probe, sizeof(run.probe));

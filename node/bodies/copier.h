@@ -26,7 +26,7 @@
  * The same check finds that an administrator wants a user mended (mend.h).
  *
  * Two hosts may have mounted the same storage. So the first run makes an empty folder at home. If
- * the copy sees it, nothing is copied, and `status` says why.
+ * the copy sees it, nothing is copied, and `status` says why. Each mend begins so, too.
  *
  * While deletions of a user are held, runs leave them out. When an administrator has released them,
  * the copier finds that in the record, and one run without a state repeats them. */
@@ -55,6 +55,7 @@
 #define COPIER_MODSEQ_GAP       50u /* by which the copy may be ahead: Dovecot keeps an old log */
 #define COPIER_TROUBLE_FAILURES 3u  /* of one user in a row: one may be a server that restarts */
 
+enum copy_storage { STORAGE_UNKNOWN, STORAGE_APART, STORAGE_SAME }; /* of home and copy */
 enum copy_state { COPY_IDLE, COPY_WAITS, COPY_RUNS };
 /* In the order of their turns. A LONG run has no state, and may be a first copy. */
 enum copy_queue {
@@ -87,6 +88,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     struct list all;        /* copier->all, ->held or ->touched */
     struct buffer dsync;    /* the state of the last run */
     struct mend_progress mend;
+    uint64_t verify_ms; /* its last step waits for a look from this time on; 0: it does not */
+    enum copy_storage storage;
 };
 
 struct copier_lane {
@@ -107,8 +110,8 @@ struct copier {
     struct uplink *uplink;
     /* The gate says that the home has lost mail which the record does not know: look again. */
     void (*suspect)(struct copier *c, struct copy_user *u);
-    /* The order to restore the user has ended. */
-    void (*restored)(struct copier *c, struct copy_user *u);
+    /* A mend is nearly done: look at the user, and then call copier_verified(). */
+    void (*verify)(struct copier *c, struct copy_user *u);
     /* Makes of the record's name of a mailbox that of this host's Dovecot, in place. */
     void (*name_here)(struct copier *c, char *name);
     void *arg;
@@ -119,10 +122,10 @@ struct copier {
     struct user_record check;  /* of `checked` */
     struct copy_user *checked; /* NULL: forgotten meanwhile */
     uint64_t check_after_ms, held_after_ms;
-    uint64_t only_here, held_messages; /* of `checked`, as far as the record is read */
-    bool settled;                      /* its copy has had the time to report the last run */
-    struct dsync errand;               /* for commands that are no runs */
-    bool apart;                        /* the two stores are not one storage */
+    uint64_t only_here, only_there, held_messages; /* of `checked`, as far as the record is read */
+    bool settled;        /* its copy has had the time to report the last run */
+    struct dsync errand; /* for commands that are no runs */
+    bool apart;          /* the two stores are not one storage */
     struct copier_lane *lanes;
     unsigned lanes_n;
     struct list waiting[COPY_QUEUES], resting; /* resting: until not_before_ms */
@@ -142,6 +145,8 @@ void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why);
 /* The feed has reported changes. They need no run if one sees the user as this digest says
  * (dsync_state.h); 0: there is none. */
 void copier_reported(struct copier *c, struct copy_user *u, uint64_t digest);
+/* The record has all that the user had at this time. */
+void copier_verified(struct copier *c, struct copy_user *u, uint64_t at_ms);
 /* The partner in the configuration has changed. The owner forgets or marks its users. */
 void copier_redial(struct copier *c);
 /* An administrator may have ordered something for this user. */

@@ -360,8 +360,8 @@ static void on_stranded(struct stranded *x, enum status status)
                      status != OK ? "a mailbox could not be compared"
                                   : "the copy has newer mail than the home has reported");
     } else if (x->n > 0) {
-        move_messages(s, s->mend.kind == MEND_SEED ? DSYNC_DISCARD : DSYNC_LEND,
-                      (char *)x->uids.data);
+        s->mend.step = MEND_MESSAGES;
+        move_messages(s, s->scan.discards ? DSYNC_DISCARD : DSYNC_LEND, (char *)x->uids.data);
     } else if (s->mend.kind != MEND_RESTORE && (x->gap || s->scan.unusable)) {
         if (x->highest_uid > 0) {
             snprintf(compared, sizeof(compared), "1:%u", x->highest_uid);
@@ -385,16 +385,15 @@ static void follow_plan(struct gate_session *s)
             open_dovecot(s, restores ? MAIL_LOST : MAIL_FOLDER);
             break;
         case MEND_COMPARE:
-            stranded_find(
-                &s->stranded,
-                &(struct stranded_question){
-                    .user = s->user,
-                    .home = s->home,
-                    .mailbox = s->scan.mailbox.guid,
-                    .source = s->scan.mailbox.source,
-                    .below_uid = s->mend.kind == MEND_SEED ? s->scan.reported_uidnext : UINT32_MAX,
-                    .copy_uidnext = s->scan.copy_uidnext,
-                    .deleted_too = restores});
+            stranded_find(&s->stranded,
+                          &(struct stranded_question){
+                              .user = s->user,
+                              .home = s->home,
+                              .mailbox = s->scan.mailbox.guid,
+                              .source = s->scan.mailbox.source,
+                              .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
+                              .copy_uidnext = s->scan.copy_uidnext,
+                              .deleted_too = restores});
             break;
         case MEND_OVERWRITE:
             s->diverged = false;

@@ -102,6 +102,7 @@ void mend_scan_mailbox(struct mend_scan *s, const struct mend_progress *p, const
         s->mailbox = describe(m, copy);
         s->reported_uidnext = home == NULL || home->in_progress ? 0 : home->uidnext;
         s->copy_uidnext = copy == NULL || copy->in_progress ? 0 : copy->uidnext;
+        s->discards = p->kind == MEND_SEED && copy != NULL && copy->diverged == 0;
         s->unusable = copy == NULL || copy->uidvalidity != m->uidvalidity;
     }
 }
@@ -132,7 +133,7 @@ enum mend_action mend_plan(struct mend_scan *s, struct mend_progress *p)
     if (!restores && (s->held || copy_is_older(s))) {
         *p = (struct mend_progress){.kind = MEND_NONE}; /* an administrator decides that first */
     }
-    if (p->kind == MEND_NONE || p->step == MEND_TIDY) {
+    if (p->kind == MEND_NONE || (p->step == MEND_TIDY && !restores)) {
         return MEND_RUN;
     }
     if (p->step == MEND_FOLDERS) {
@@ -140,10 +141,11 @@ enum mend_action mend_plan(struct mend_scan *s, struct mend_progress *p)
         p->step = found ? MEND_FOLDERS : MEND_MESSAGES;
         return found ? MEND_SEND_FOLDER : MEND_ASK_AGAIN;
     }
-    if (found && (!restores || s->held)) {
+    if (found) {
         adopt_stray_inbox(s, p);
         return MEND_COMPARE;
     }
     p->step = MEND_TIDY;
+    p->after = (struct uuid){0};
     return restores ? MEND_RUN : MEND_OVERWRITE;
 }

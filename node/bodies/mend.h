@@ -7,7 +7,9 @@
  *             has go to the home; a seed gives them up. dsync cannot put a message between two
  *             others, so a mailbox of the copy with such a gap starts again. Then one run to the
  *             copy compares everything.
- *   TIDY      One more run removes the work folders. Then the home's feed ends the order.
+ *   TIDY      The home may have lost mail meanwhile, so its feed reports the user first. A restore
+ *             then compares once more. The last run removes the work folders, unless deletions are
+ *             held. Then the home's feed ends the order.
  *
  * Both feeds read the order from the record themselves, so neither can start this for the other.
  * The copier keeps the progress in memory only. After a crash all steps begin again, and find
@@ -38,12 +40,13 @@ struct mend_progress mend_decode(const Mq__MailMend *m);
 
 /* One pass of the gate over the user's mailboxes in the record, in the order of their GUIDs. */
 struct mend_scan {
-    const char *home, *copy;           /* stores; borrowed. All else is zero at first */
-    bool held;                         /* deletions of the user wait for an administrator */
-    struct dsync_mailbox mailbox;      /* the first that the step has work for; no GUID: none */
-    uint32_t reported_uidnext;         /* the record has all that the home has there below it */
-    uint32_t copy_uidnext;             /* the same for the copy */
-    bool unusable;                     /* the copy must start this mailbox again in any case */
+    const char *home, *copy;      /* stores; borrowed. All else is zero at first */
+    bool held;                    /* deletions of the user wait for an administrator */
+    struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */
+    uint32_t reported_uidnext;    /* the record has all that the home has there below it */
+    uint32_t copy_uidnext;        /* the same for the copy */
+    bool discards;                /* it is an image of the home, and has taken no mail of its own */
+    bool unusable;                /* the copy must start this mailbox again in any case */
     struct dsync_mailbox inbox, stray; /* of the home; another INBOX, which only the copy has */
 };
 

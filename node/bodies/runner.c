@@ -136,7 +136,7 @@ static enum status start_dsync(struct runner *r)
                            run->way == MAIL_STRANDED ? NULL : &run->mailbox, NULL);
     }
     bool mends = run->reached.kind != MEND_NONE;
-    d->tidy = mends ? TIDY_REJOIN : TIDY_NOTHING;
+    d->tidy = mends ? TIDY_REJOIN : uuid_zero(&run->probe) ? TIDY_NOTHING : TIDY_PROBE;
     return dsync_start_home(d, run->user,
                             (struct bytes){run->state->data, mends ? 0 : run->state->size});
 }

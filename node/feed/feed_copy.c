@@ -18,6 +18,10 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     if (!copies(f)) {
         return;
     }
+    if (u->copy.verify_ms > u->clean_ms) {
+        feed_enqueue(f, u, COPIER_REPORT_MS);
+    }
+    copier_verified(&f->copier, &u->copy, u->clean_ms);
     u->misled = v->reported ? 0 : u->misled + (v->dovecot != NULL);
     if (v->end == VISIT_UNKNOWN_USER || !u->leads) {
         copier_forget(&f->copier, &u->copy);
@@ -66,14 +70,15 @@ static void gate_name_here(struct gate *g, char *name)
     name_here(&f->copier, name);
 }
 
-/* The mailboxes have another history now, so their MODSEQs do not tell what has changed. */
-static void on_restored(struct copier *c, struct copy_user *copy)
+/* Restored mailboxes have another history, so their MODSEQs do not tell what has changed. */
+static void verify(struct copier *c, struct copy_user *copy)
 {
     struct feed_user *u = container_of(copy, struct feed_user, copy);
-    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
+    for (uint32_t i = 0; copy->mend.kind == MEND_RESTORE && i < u->mailboxes_n; i++) {
         u->mailboxes[i].cursor.resync = true;
     }
-    feed_take_hint(c->arg, u->name, HINT_TOUCH);
+    u->patient_until_ms = 0;
+    feed_enqueue(c->arg, u, COPIER_REPORT_MS);
 }
 
 static void on_copied(struct gate *g, const char *user, bool mended)
@@ -160,7 +165,7 @@ enum status feed_copy_start(struct feed *f, struct error *e)
     f->copier.troubles = &f->troubles;
     f->copier.suspect = on_suspect;
     f->copier.name_here = name_here;
-    f->copier.restored = on_restored;
+    f->copier.verify = verify;
     f->gate.name_here = gate_name_here;
     f->copier.uplink = f->gate.uplink = &f->uplink;
     f->gate.copied = on_copied;

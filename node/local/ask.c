@@ -184,7 +184,7 @@ void ask_send(struct ask *a)
     if ((a->needs & ASK_LEASED) != 0 && !ask_lease_enough(a)) {
         a->kind_after_lease = a->kind;
         a->needs_after_lease = a->needs;
-        a->kind = a->lease->held ? ASK_RENEW : ASK_ACQUIRE;
+        a->kind = a->lease->held && now_ms(a) < a->lease->until_ms ? ASK_RENEW : ASK_ACQUIRE;
         a->needs = 0;
     }
     memset(r, 0, sizeof(*r));

@@ -37,7 +37,7 @@ bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const cha
 
 int doveadm_server_wait(struct doveadm_server *s, int one, int other, int ms)
 {
-    struct pollfd p[] = {{one, POLLIN, 0}, {other, POLLIN, 0}, {s->feed, POLLIN, 0}};
+    struct pollfd p[] = {{one, POLLIN, 0}, {other, POLLIN, 0}, {s->feed, POLLRDHUP, 0}};
     int n;
     do {
         n = poll(p, one == s->feed ? 2 : 3, ms);

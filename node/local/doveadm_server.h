@@ -17,8 +17,8 @@
 struct doveadm_server {
     /* Set by the owner; borrowed. */
     const struct feed_config *config;
-    const char *user; /* of the next commands */
-    int feed;         /* while we wait for Dovecot, any input here means that the feed has ended */
+    const char *user;                        /* of the next commands */
+    int feed;                                /* a socket that may close while we wait for Dovecot */
     void (*leave)(struct doveadm_server *s); /* then this ends the process */
 
     int fd; /* -1: not connected */

@@ -37,7 +37,7 @@ enum dsync_task {
 };
 
 /* Work folders that may be left over, and go before the task. */
-enum dsync_tidy { TIDY_NOTHING, TIDY_REJOIN, TIDY_ALL };
+enum dsync_tidy { TIDY_NOTHING, TIDY_PROBE, TIDY_REJOIN, TIDY_ALL };
 
 struct dsync_mailbox {
     struct uuid guid;

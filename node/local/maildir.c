@@ -60,10 +60,12 @@ static bool move_under_lock(const int fds[DIRECTORIES])
     if (lock < 0) {
         return false;
     }
-    bool moved = faccessat(from, UIDLIST, F_OK, 0) == 0 &&
-                 renameat(fds[STAGED], "cur", fds[INBOX], "cur") == 0 &&
-                 renameat(from, UIDLIST, to, UIDLIST) == 0 &&
-                 (renameat(from, KEYWORDS, to, KEYWORDS) == 0 || errno == ENOENT);
+    bool moved = renameat(fds[STAGED], "cur", fds[INBOX], "cur") == 0;
+    if (moved && renameat(from, UIDLIST, to, UIDLIST) != 0) {
+        renameat(fds[INBOX], "cur", fds[STAGED], "cur"); /* Dovecot makes an empty one again */
+        moved = false;
+    }
+    moved = moved && (renameat(from, KEYWORDS, to, KEYWORDS) == 0 || errno == ENOENT);
     close(lock);
     unlinkat(to, UIDLIST ".lock", 0);
     return moved && fsync(fds[INBOX]) == 0 && fsync(to) == 0;

@@ -153,7 +153,14 @@ bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, con
 
 bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
 {
-    if (uids[0] != '\0' && !RUN(s, "move", "--", o->mailbox.name, "mailbox",
+    struct folder_name name;
+    if (!work_folder_find(s, &o->mailbox.guid, &name)) {
+        return false;
+    }
+    if (name.text[0] == '\0') {
+        return doveadm_server_fail(s, DSYNC_FAILED, "the home no longer has %s", o->mailbox.name);
+    }
+    if (uids[0] != '\0' && !RUN(s, "move", "--", name.text, "mailbox",
                                 work_folder_name(o, WORK_REJOIN).text, "uid", uids)) {
         return false;
     }
@@ -168,9 +175,8 @@ bool work_folder_discard(struct doveadm_server *s, const struct dsync_order *o, 
 
 /* ---- a folder takes the place of an empty one ---- */
 
-/* In most layouts a name is taken as long as folders lie below it. They come back with `to`. */
-static bool adopt_children(struct doveadm_server *s, char separator, const char *from,
-                           const char *to)
+static bool move_children(struct doveadm_server *s, char separator, const char *from,
+                          const char *to)
 {
     struct folder_name pattern = joined(from, (char[]){separator, '%', '\0'}), child, last = {""};
     size_t n = strlen(from);
@@ -181,7 +187,6 @@ static bool adopt_children(struct doveadm_server *s, char separator, const char 
         }
         last = child;
     }
-    (void)RUN(s, "mailbox delete", "-e", "--", from);
     return true;
 }
 
@@ -206,9 +211,18 @@ static bool replace(struct doveadm_server *s, const struct dsync_order *o, const
     if (status_of(s, "guid", name).text[0] != '\0' && !RUN(s, "mailbox delete", "-e", "--", name)) {
         return false;
     }
-    return RUN(s, "mailbox rename", "--", staged, name) ||
-           (adopt_children(s, o->names.separator, name, staged) &&
-            RUN(s, "mailbox rename", "--", staged, name));
+    if (RUN(s, "mailbox rename", "--", staged, name)) {
+        return true;
+    }
+    /* In most layouts a name is taken as long as folders lie below it. */
+    if (move_children(s, o->names.separator, name, staged)) {
+        (void)RUN(s, "mailbox delete", "-e", "--", name);
+    }
+    if (RUN(s, "mailbox rename", "--", staged, name)) {
+        return true;
+    }
+    (void)move_children(s, o->names.separator, staged, name);
+    return false;
 }
 
 /* The folder gets its GUID even if it did not exist. Dovecot remembers deleted GUIDs, and dsync
@@ -236,26 +250,32 @@ bool work_folder_renew(struct doveadm_server *s, const struct dsync_order *o, co
 
 /* ---- restore ---- */
 
-static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, const char *staged)
+static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
+                         const char *name)
 {
     const struct dsync_mailbox *m = &o->mailbox;
     if (count_of(s, "messages", staged) < m->messages) {
         return doveadm_server_fail(s, DSYNC_FAILED, "the copy did not send all messages of %s",
-                                   m->name);
+                                   name);
     }
     if (!work_folder_raise(s, o, staged)) {
         return false;
     }
     for (int i = 0; i < REPLACE_TRIES; i++) {
-        struct folder_name guid = status_of(s, "guid", m->name);
+        struct folder_name guid = status_of(s, "guid", name);
         if (strcmp(guid.text, hex(&m->guid).text) == 0) {
             return true;
         }
         if ((guid.text[0] == '\0' ||
              RUN(s, "move", "--", staged, "mailbox-guid", guid.text, "all")) &&
-            replace(s, o, staged, m->name)) {
+            replace(s, o, staged, name)) {
             return true;
         }
+    }
+    /* The new mail must not stay where nobody reports or copies it. */
+    if (status_of(s, "guid", name).text[0] != '\0' || RUN(s, "mailbox create", "--", name)) {
+        (void)RUN(s, "move", "--", name, "mailbox", staged, "uid",
+                  joined(number(m->uidnext - NUMBERS_UNSEEN).text, ":4294967294").text);
     }
     return false;
 }
@@ -282,6 +302,13 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
         bool old_backup = count_of(s, "uidnext", name.text) + NUMBERS_UNSEEN < m->uidnext;
         return !old_backup || work_folder_raise(s, o, name.text);
     }
+    /* Only a younger mailbox gives way. UIDVALIDITY is a time in Dovecot. */
+    uint64_t rival = count_of(s, "uidvalidity", m->name);
+    bool taken = rival != 0 && rival < m->uidvalidity;
+    struct folder_name place = joined(m->name, taken ? joined("-", hex(&m->guid).text).text : "");
+    if (inbox && taken) {
+        return true; /* the copy has made this one; a repair brings its mail home */
+    }
     if (inbox) {
         (void)RUN(s, "mailbox create", "--", scripts.text); /* it may exist */
     }
@@ -289,9 +316,9 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
                      RUN(s, "mailbox create", "-g", hex(&m->guid).text, "--", staged.text)) &&
                     RUN(s, "mailbox update", "--uid-validity", number(m->uidvalidity).text, "--",
                         staged.text) &&
-                    pull(s, o) && put_in_place(s, o, staged.text);
+                    pull(s, o) && put_in_place(s, o, staged.text, place.text);
     if (restored && m->subscribed) {
-        (void)RUN(s, "mailbox subscribe", "--", m->name);
+        (void)RUN(s, "mailbox subscribe", "--", place.text);
     }
     return restored && (!inbox || doveadm_server_fail(s, DSYNC_MORE, "its attributes follow"));
 }

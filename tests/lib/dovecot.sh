@@ -55,6 +55,7 @@ dovecot_free_port() {
 }
 
 dovecot_owner_() {
+    [[ -z ${DOVECOT_MAIL_UID:-} ]] || return 0
     if [[ $(id -u) -eq 0 ]]; then
         DOVECOT_MAIL_UID=$(id -u nobody) DOVECOT_MAIL_GID=$(id -g nobody)
         DOVECOT_INTERNAL=dovecot DOVECOT_LOGIN=dovenull

@@ -5,6 +5,8 @@
 # other one two feeds. Processor time is that of both mail hosts: all processes of Dovecot, the
 # delivery included, and the feeds with all that they start. The nodes are counted separately,
 # because they are other machines. Arguments: rounds (5), seconds of each (10), rates ('20 100').
+#
+# Both pairs use TLS, as two sites would. REPLICATOR=plain gives the replicator a unix socket.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 rounds=${1:-5} seconds=${2:-10} rates=${3:-20 100}
@@ -31,10 +33,14 @@ trap 'exit 1' TERM INT
 
 defaults() { :; }
 tuned() { printf 'service doveadm {\n service_count = 1000\n}\n'; }
-replicator() { # OTHER
+replicator() { # OTHER PORT OTHER_PORT
+    local replica=tcps:localhost:$3
+    [[ ${REPLICATOR:-} != plain ]] || replica=tcp:$D/$1/run/doveadm-server
+    [[ ${REPLICATOR:-} == plain ]] || printf '%s\n' 'ssl = yes' "ssl_cert = <$D/cert" "ssl_key = <$D/key" \
+        "ssl_client_ca_file = $D/cert" 'doveadm_password = secret' \
+        'service doveadm {' 'inet_listener {' "port = $2" 'ssl = yes' '}' '}'
     cat <<END
 mail_plugins = notify replication
-stats_writer_socket_path = stats-writer
 service aggregator {
   fifo_listener replication-notify-fifo {
     mode = 0666
@@ -47,22 +53,36 @@ service replicator {
   process_min_avail = 1
 }
 plugin {
-  mail_replica = tcp:$D/$1/run/doveadm-server
+  mail_replica = $replica
 }
 END
 }
 
+# The replicator sometimes leaves a message behind. Its figures are those of the others.
+load() { # HOME COPY RATE SECONDS
+    if [[ $1 == one ]]; then
+        tests/bench/copy-delay "$D/$1" "$D/$2" "$3" "$4" || echo "  the replicator has left messages behind" >&2
+    elif ! tests/bench/copy-delay "$D/$1" "$D/$2" "$3" "$4" || ! until_ 120 all_mail_is_twice; then
+        { two_sites_logs && cluster_ctl status; } >&2
+        return 1
+    fi
+}
+
 start() { # SETTINGS
-    local user
+    local store one other
     D=$(mktemp -d /tmp/mqvr.XXXXXX) && chmod 711 "$D" # Dovecot has users of its own
     TWO_SITES_DOVECOT=$1 two_sites_start "$D" "${USERS[@]}" &&
-        DOVECOT_LINES=$(replicator other && $1) dovecot_start "$D/one" &&
-        DOVECOT_LINES=$(replicator one && $1) dovecot_start "$D/other" || return 1
-    for user in "${USERS[@]}"; do dovecot_user "$D/one" "$user" && dovecot_user "$D/other" "$user"; done
-    sleep 1 # Dovecot reads its users once a second
+        cluster_free_port && one=$CLUSTER_PORT && cluster_free_port && other=$CLUSTER_PORT &&
+        openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost \
+            -keyout "$D/key" -out "$D/cert" 2>/dev/null &&
+        DOVECOT_LINES=$(replicator other "$one" "$other" && $1) dovecot_start "$D/one" &&
+        DOVECOT_LINES=$(replicator one "$other" "$one" && $1) dovecot_start "$D/other" || return 1
+    for store in one other; do
+        sed "s,/beijing/home/,/$store/home/," "$D/beijing/passwd" >"$D/$store/passwd" && cp "$D/beijing/users" "$D/$store"
+        dovecot_passwd_changed "$D/$store"
+    done
     # First copies are not measured.
-    tests/bench/copy-delay "$D/one" "$D/other" 100 15 >/dev/null &&
-        tests/bench/copy-delay "$D/beijing" "$D/shanghai" 100 15 >/dev/null && until_ 120 all_mail_is_twice
+    load one other 200 7 >/dev/null && load beijing shanghai 200 7 >/dev/null
 }
 
 # Prints p50, p99, and the processor time of the mail hosts and of the nodes, in ms a message.
@@ -70,7 +90,7 @@ measure() { # HOME COPY RATE [FEED...]
     local hosts=("$(<"$D/$1/run/master.pid")" "$(<"$D/$2/run/master.pid")" "${@:4}") nodes=() node before delays
     for node in $CLUSTER_NODES; do nodes+=("$(cluster_pid "$node")"); done
     before="$(processor_ms "${hosts[@]}") $(processor_ms "${nodes[@]}")"
-    delays=$(tests/bench/copy-delay "$D/$1" "$D/$2" "$3" "$seconds") && until_ 120 all_mail_is_twice || return 1
+    delays=$(load "$1" "$2" "$3" "$seconds") || return 1
     echo "$delays $before $(processor_ms "${hosts[@]}") $(processor_ms "${nodes[@]}")" |
         awk '{ printf "%s %s %.1f %.1f", $1, $2, ($6 - $4) / $3, ($7 - $5) / $3 }'
 }

@@ -200,8 +200,36 @@ static void trash_is_known_by_common_names(void)
     CHECK_EQ(deletions_use(""), MAILBOX_KEEPS);
 }
 
+static struct deletions after(struct deletions_box box)
+{
+    struct deletions d;
+    deletions_init(&d, &(struct deletions_day){.since_ms = 1, .had = 5000, .lost = box.lost_today});
+    deletions_count(&d, &box);
+    return d;
+}
+
+static void half_of_a_mailbox_may_go_in_two_looks(void)
+{
+    const struct deletions_day store = {0};
+    struct deletions first = after((struct deletions_box){.had = 120, .has = 80});
+    struct deletions second = after((struct deletions_box){.had = 80, .has = 40, .lost_today = 40});
+    CHECK_EQ(deletions_judge(&first, &store), DELETIONS_PASS);
+    CHECK(deletions_wait(&first));
+    CHECK_EQ(deletions_judge(&second, &store), DELETIONS_OF_MAILBOX);
+}
+
+static void single_deletions_and_the_trash_do_not_wait(void)
+{
+    struct deletions few = after((struct deletions_box){.had = 120, .has = 120 - DELETIONS_FEW});
+    struct deletions trash = after((struct deletions_box){.use = MAILBOX_TRASH, .had = 120});
+    struct deletions replaced = after((struct deletions_box){.had = 120, .has = 120, .came = 4});
+    CHECK(!deletions_wait(&few) && !deletions_wait(&trash) && deletions_wait(&replaced));
+}
+
 CHECK_MAIN
 {
+    RUN(half_of_a_mailbox_may_go_in_two_looks);
+    RUN(single_deletions_and_the_trash_do_not_wait);
     RUN(an_ordinary_day_holds_nobody_and_an_accident_is_held);
     RUN(a_day_ends_after_24_hours);
     RUN(trash_is_known_by_common_names);

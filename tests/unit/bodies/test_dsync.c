@@ -582,6 +582,13 @@ static void removes_the_folder(int fd)
     says(fd, "\n+\n");
 }
 
+static void finds(int fd, const char *name)
+{
+    hears(fd, "\tanna\tmailbox status\tguid\t*\t*\n");
+    says(fd, name);
+    says(fd, "\t11111111111111111111111111111111\t\n+\n");
+}
+
 /* Stranded mail passes through a folder of its own (stranded.h). */
 static void stranded_mail_is_collected_pulled_and_moved_by_fixed_commands(void)
 {
@@ -599,14 +606,15 @@ static void stranded_mail_is_collected_pulled_and_moved_by_fixed_commands(void)
           "\tuid\t5:7,9\n");
     says(fd, "\n+\n");
     until_ended(DSYNC_OK, NULL);
-    CHECK_OK(
-        dsync_start(&dsync, DSYNC_KEEP, "anna", &(struct dsync_mailbox){.name = "-a\tb"}, "1:4"));
+    CHECK_OK(dsync_start(&dsync, DSYNC_KEEP, "anna", &inbox, "1:4"));
+    finds(fd, "-a\001tb");
     hears(fd, "\tanna\tmove\t--\t-a\001tb\tmailbox\tmailquorum-work-rejoin\tuid\t1:4\n");
     says(fd, "\n+\n");
     removes_the_folder(fd);
     until_ended(DSYNC_OK, NULL);
-    CHECK_OK(dsync_start(&dsync, DSYNC_KEEP, "anna", &(struct dsync_mailbox){.name = "Work"},
+    CHECK_OK(dsync_start(&dsync, DSYNC_KEEP, "anna", &inbox,
                          "1:4")); /* the folder stays if this fails */
+    finds(fd, "Work");
     hears(fd, "\tanna\tmove\t--\tWork\tmailbox\tmailquorum-work-rejoin\tuid\t1:4\n");
     says(fd, "\n-NOTFOUND\n");
     until_ended(DSYNC_FAILED, NULL);
@@ -622,8 +630,7 @@ static void stranded_mail_is_collected_pulled_and_moved_by_fixed_commands(void)
     until_ended(DSYNC_FAILED, NULL);
     CHECK_OK(dsync_start(&dsync, DSYNC_LEND, "anna", &inbox, "1\tall"));
     until_ended(DSYNC_FAILED, "the helper refuses this order");
-    CHECK_OK(
-        dsync_start(&dsync, DSYNC_KEEP, "anna", &(struct dsync_mailbox){.name = "Work"}, "all"));
+    CHECK_OK(dsync_start(&dsync, DSYNC_KEEP, "anna", &inbox, "all"));
     until_ended(DSYNC_FAILED, "the helper refuses this order");
     finish();
 }

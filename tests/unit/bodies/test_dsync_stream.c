@@ -1,6 +1,7 @@
 /* The parser of dsync's stream: fields, escapes, bodies, and what it refuses. */
 #include "node/bodies/dsync_stream.h"
 
+#include "node/bodies/dsync_state.h"
 #include "tests/lib/check.h"
 
 #define GREETING                           \
@@ -174,8 +175,21 @@ static void a_number_has_digits_only(void)
     CHECK(!dsync_number((struct bytes){(const uint8_t *)"18446744073709551616", 20}, &n));
 }
 
+static void a_state_has_the_digest_of_the_listing_that_its_run_saw(void)
+{
+    static const char text[] =
+        "AQAAAAEAAAAAAAAAAAAAAAAAAAAHAAAACQAAAAwAAAAAAAAAAAAAAAAAAAADAAAA"
+        "AgAAAAAAAAAAAAAAAAAAAAcAAAAAAAAAAQAAAAAAAAAAAAAAAAAAAAMAAABjcmMh";
+    uint64_t digest = dsync_state_digest((struct bytes){(const uint8_t *)text, sizeof(text) - 1});
+    uint64_t empty = dsync_state_part(&(struct uuid){{2}}, 1, 1);
+    CHECK(digest == empty + dsync_state_part(&(struct uuid){{1}}, 10, 12));
+    CHECK(digest != empty + dsync_state_part(&(struct uuid){{1}}, 10, 13));
+    CHECK(digest != empty + dsync_state_part(&(struct uuid){{1}}, 11, 12));
+}
+
 CHECK_MAIN
 {
+    RUN(a_state_has_the_digest_of_the_listing_that_its_run_saw);
     RUN(the_greeting_tells_the_order_of_the_fields);
     RUN(an_absent_field_is_not_an_empty_one);
     RUN(a_line_may_come_in_pieces);

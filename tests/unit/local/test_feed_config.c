@@ -41,16 +41,23 @@ static void one_that_is_not_there_is_missed_only_if_the_file_names_it(void)
     CHECK_EQ(load("postqueue = /no/postqueue\nenabled = yes"), STATUS_NOT_FOUND);
 }
 
-static void whoever_lets_in_copies_names_their_store(void)
+static void settings_for_copying_are_checked(void)
 {
-    CHECK_EQ(load("postqueue = /bin/true\n[copy]\nlisten = 127.0.0.1:7411"), STATUS_INVALID);
-    CHECK_OK(load("postqueue = /bin/true\n[copy]\nlisten = 127.0.0.1:7411\nto = b@mx2:7411"));
+    CHECK_OK(load("enabled = no\n[copy]\nto = b@mx2:7411\nbusy_hours = 22:30-06:00"));
     CHECK_STR_EQ(config.copy_store, "b");
+    CHECK_EQ(config.busy_from_minute, 1350);
+    CHECK_EQ(load("enabled = no\n[copy]\nto = mx2:7411"), STATUS_INVALID);
+    CHECK_EQ(load("enabled = no\n[copy]\nbusy_hours = 8-18"), STATUS_INVALID);
+    CHECK_EQ(load("enabled = no\n[copy]\nbusy_runs_max = 1"), STATUS_INVALID);
+    CHECK_EQ(load("enabled = no\n[copy]\nnamespaces = A/=bo B/=bo"), STATUS_INVALID);
+    CHECK_OK(load("enabled = no\n[copy]\nnamespaces = Old/ A/=bo"));
+    CHECK(feed_config_is_public(&config, "bo", "A/x") &&
+          !feed_config_is_public(&config, "li", "A/x"));
 }
 
 CHECK_MAIN
 {
     RUN(a_postfix_that_is_there_is_followed);
-    RUN(whoever_lets_in_copies_names_their_store);
+    RUN(settings_for_copying_are_checked);
     RUN(one_that_is_not_there_is_missed_only_if_the_file_names_it);
 }
