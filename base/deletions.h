@@ -14,7 +14,8 @@
  * too, when many messages of a user are replaced at once.
  *
  * The beginning of an accident looks like an ordinary day. So when more than a few messages go at
- * once, the copy keeps them for DELETIONS_WAIT_MS. If a limit is reached by then, it keeps them all.
+ * once, the copy keeps them for DELETIONS_WAIT_MS. If a limit is reached by then, it keeps them
+ * all.
  *
  * An ordinary day holds nobody:
  * - Trash and Junk lose as much as they like.

@@ -47,7 +47,7 @@
 
 /* What a mail client deletes between a report and the run. The record will believe it: so few pass
  * in base/deletions.h even when a store has lost too many. */
-#define BRAKE_SLACK       DELETIONS_FEW
+#define BRAKE_SLACK       (DELETIONS_STORE_USER - 1)
 #define BRAKE_FOLDERS_MAX 20000u
 #define BRAKE_NAMES_MAX   (8u * 1024u * 1024u)
 #define BRAKE_FILL_MAX    (64u * 1024u * 1024u) /* about a million messages of one mailbox */

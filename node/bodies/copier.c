@@ -292,7 +292,8 @@ static void user_mended(struct copier_lane *l, struct copy_user *u)
 
 /* ---- lanes ---- */
 
-/* If deletions have begun to wait since the gate was asked, the record has told it to follow them. */
+/* If deletions have begun to wait since the gate was asked, the record has told it to follow
+ * them. */
 static bool on_agreed(struct runner *runner)
 {
     struct copier_lane *l = container_of(runner, struct copier_lane, runner);

@@ -74,9 +74,9 @@ struct dsync {
 /* config: borrowed until the handle is closed. */
 void dsync_init(struct dsync *d, uv_loop_t *loop, const struct feed_config *config);
 /* enum dsync_task says what `mailbox` and `text` mean for each task. Both are borrowed for the
- * call, and may be NULL. The name of the mailbox is as doveadm prints it. A task that is no run ends
- * without opened(). INVALID: no Dovecot has a user of this name. BUSY: the helper has no worker for
- * us now. CLOSED: the helper has ended. */
+ * call, and may be NULL. The name of the mailbox is as doveadm prints it. A task that is no run
+ * ends without opened(). INVALID: no Dovecot has a user of this name. BUSY: the helper has no
+ * worker for us now. CLOSED: the helper has ended. */
 enum status dsync_start(struct dsync *d, enum dsync_task task, const char *user,
                         const struct dsync_mailbox *mailbox, const char *text);
 /* DSYNC_HOME. state: that of the last run, if it ended with DSYNC_OK, or empty. One of more than

@@ -66,7 +66,8 @@ void gate_stop(struct gate *g);
  * Pure. */
 bool gate_admits(const struct feed_config *c, const struct tls_identity *who);
 /* May the store `home` write the mail of the user whose mailboxes are `r` to the store `copy`?
- * MAIL_END_DONE: yes. DIVERGED: yes, but the copy has mail that the home never had. continues: the run has a state. Pure. */
+ * MAIL_END_DONE: yes. DIVERGED: yes, but the copy has mail that the home never had. continues: the
+ * run has a state. Pure. */
 enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
                          bool continues);
 

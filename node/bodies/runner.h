@@ -1,8 +1,8 @@
 /* The home's side of a run: one connection to the other feed, with one end of dsync (relay.h). A
  * handle that makes one run after the other; the copier (copier.h) has several.
  *
- *   runner_dial -> READY -> runner_start: BEGIN -> the gate agrees -> `sync -1` -> END from both sides
- *   -> over(), once for each run
+ *   runner_dial -> READY -> runner_start: BEGIN -> the gate agrees -> `sync -1` -> END from both
+ *   sides -> over(), once for each run
  *
  * While a user is mended (mend.h), the gate may answer that the run goes the other way. */
 #ifndef MQ_NODE_BODIES_RUNNER_H

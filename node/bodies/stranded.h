@@ -1,5 +1,5 @@
-/* Mail that a copy has, and the home lacks. For example, a site was lost with its last messages, its
- * users got another home, and then its store came back as the copy.
+/* Mail that a copy has, and the home lacks. For example, a site was lost with its last messages,
+ * its users got another home, and then its store came back as the copy.
  *
  * A mend (mend.h) brings this mail home, one mailbox at a time:
  *

@@ -1,5 +1,5 @@
-/* Joins the copier and the gate (node/bodies/) with the feed. A delivered message is copied at once.
- * Any other change may be a deletion, so a visit judges and reports it first. */
+/* Joins the copier and the gate (node/bodies/) with the feed. A delivered message is copied at
+ * once. Any other change may be a deletion, so a visit judges and reports it first. */
 #include "node/feed/feed.h"
 
 #include <string.h>

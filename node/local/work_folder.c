@@ -117,7 +117,8 @@ bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct 
 void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder)
 {
     struct folder_name name = work_folder_name(o, folder);
-    /* Ask first, or Dovecot logs an error. Only for a pattern it looks whether the folder exists. */
+    /* Ask first, or Dovecot logs an error. Only for a pattern it looks whether the folder
+     * exists. */
     if (ask(s, WORDS("mailbox list", "--", joined(name.text, "%").text)).text[0] != '\0') {
         (void)RUN(s, "mailbox delete", "--", name.text);
     }

@@ -3,7 +3,8 @@
  *
  * The mail passes through work folders of the user, whose names contain WORK_FOLDER. No feed
  * reports these folders, and no normal run copies them. Each function may be interrupted anywhere,
- * and then be called again. It deletes a folder of the user only when Dovecot says that it is empty.
+ * and then be called again. It deletes a folder of the user only when Dovecot says that it is
+ * empty.
  *
  * uids: as IMAP writes them. false: s->end and s->why say what failed. */
 #ifndef MQ_NODE_LOCAL_WORK_FOLDER_H

@@ -1,8 +1,8 @@
 /* The quick form of a visit, for the most common change: new messages in one mailbox. Two commands
  * on Dovecot's socket replace two programs, and cost a tenth of them.
  *
- * It reports only if the numbers prove that nothing was deleted or renamed. In every other case, and
- * after any failure, the visit goes on with its listing. */
+ * It reports only if the numbers prove that nothing was deleted or renamed. In every other case,
+ * and after any failure, the visit goes on with its listing. */
 #include "node/feed/mailbox/visit_internal.h"
 
 #include <stdlib.h>

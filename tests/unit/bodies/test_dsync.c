@@ -310,12 +310,13 @@ static void each_answer_of_dovecot_has_its_end(void)
         CHECK_EQ(dsync.state.size, 0u);
 
         CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
-        int copy = connected();
-        hears(copy, COPY_COMMAND);
-        says_slowly(copy, cases[i].answer);
+        hears(fd, COPY_COMMAND);
+        says_slowly(fd, cases[i].answer);
         until_ended(cases[i].end, cases[i].why);
-        close(copy);
+        close(fd);
+        dsync_prepare(&dsync); /* the next order comes while the worker waits for Dovecot */
         start_home("");
+        fd = connected();
     }
     hears(fd, "\tanna\tsync\t");
     says(fd, "\n-NOUSER\n"); /* without any stream */
