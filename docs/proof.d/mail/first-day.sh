@@ -1,9 +1,9 @@
 #!/bin/bash
 # what status, Nagios and lost-site say is true after each event of a first day with two mail hosts
 #
-# Two data centres have a Dovecot (virtual users, LMTP, quota, a public namespace, and settings that
-# expunge when somebody looks) and a Postfix each, and mail from before. The cluster is made from
-# packaging/examples/three.ini, as docs/quickstart.md says. After each event
+# Two data centres have a Dovecot (virtual users, LMTP, Sieve, quota, a public namespace, and
+# settings that expunge when somebody looks) and a Postfix each, and mail from before. The cluster
+# is made from packaging/examples/three.ini, as docs/quickstart.md says. After each event
 #   - the first line of `clusterctl status` says what is wrong, or that nothing is,
 #   - `--nagios` has the state that fits,
 #   - `report lost-site` counts the messages that Dovecot has at this site only,
@@ -29,11 +29,19 @@ postfix_available || { echo "Postfix and root are needed"; exit 77; }
 [[ $(dovecot_version) =~ ^2\.[34]$ ]] || { echo "Dovecot 2.3 or 2.4 is needed"; exit 77; }
 
 declare -A FEED=() SITE=([mx1]=beijing [mx2]=shanghai) NODE=([mx1]=bj1 [mx2]=sh1)
+FROZEN=''
+# shellcheck disable=SC2086 # a list of pids
+thaw() { [[ -z $FROZEN ]] || kill -CONT $FROZEN 2>/dev/null; FROZEN=''; }
+freeze() { # PID, and all its children
+    kill -STOP "$1" && FROZEN="$1 $(dovecot_descendants_ "$1")"
+    # shellcheck disable=SC2086 # a list of pids
+    kill -STOP $FROZEN 2>/dev/null
+}
 end_hosts() {
     local host
+    thaw
     [[ ${#FEED[@]} -eq 0 ]] || kill "${FEED[@]}" 2>/dev/null
     for host in mx1 mx2; do
-        [[ ! -f $HOST/$host/run/master.pid ]] || kill -CONT "$(<"$HOST/$host/run/master.pid")" 2>/dev/null
         [[ ! -f $HOST/$host/dovecot.conf ]] || dovecot_stop "$HOST/$host"
         postfix_stop "$HOST/$host-postfix"
     done
@@ -53,7 +61,7 @@ fail() {
 mail_of() {
     local host=$1 user
     dovecot_use "$HOST/$host"
-    if doveadm -c "$DOVECOT_CONF" user '*' >"$HOST/users-$host" 2>/dev/null && [[ -s $HOST/users-$host ]]; then
+    if [[ -z $FROZEN ]] && doveadm -c "$DOVECOT_CONF" user '*' >"$HOST/users-$host" 2>/dev/null && [[ -s $HOST/users-$host ]]; then
         while read -r user; do
             dovecot_adm -f tab fetch -u "$user" 'guid mailbox' all 2>/dev/null |
                 awk -F'\t' -v user="$user" 'NR > 1 && $2 !~ /^Public/ { print user, $1 }'
@@ -129,26 +137,40 @@ copy() {
             doveadm -c "$HOST/mx2/dovecot.conf" dsync-server -u "$user" || fail "doveadm backup of $user"
     done
 }
-quota='mail_plugins = quota
+plugins='mail_plugins = quota
 plugin {
   quota = count:User quota
   quota_rule = *:storage=1G
   quota_vsizes = yes
+  sieve = file:~/sieve;active=~/active.sieve
+}
+protocol lmtp {
+  mail_plugins = quota sieve
 }'
-[[ $(dovecot_version) == 2.3 ]] || quota='mail_plugins {
+[[ $(dovecot_version) == 2.3 ]] || plugins='mail_plugins {
   quota = yes
 }
 quota "User quota" {
   quota_storage_size = 1G
+}
+sieve_script personal {
+  path = ~/sieve
+  active_path = ~/active.sieve
+}
+protocol lmtp {
+  mail_plugins {
+    sieve = yes
+  }
 }'
 for host in mx1 mx2; do
-    DOVECOT_PUBLIC=yes DOVECOT_TRAPS=yes DOVECOT_LINES="$quota
+    DOVECOT_PUBLIC=yes DOVECOT_TRAPS=yes DOVECOT_LINES="$plugins
 $(dovecot_without_domains)" dovecot_start "$HOST/$host" || fail "Dovecot of $host"
     postfix_start "$HOST/$host-postfix" || fail "Postfix of $host"
     postfix_route "$HOST/$host-postfix" example.org "lmtp:inet:127.0.0.1:$DOVECOT_LMTP_PORT"
 done
 for user in anna bo chen; do new_user "$user" mx1 mx2; done
 dovecot_use "$HOST/mx1"
+echo 'require ["fileinto", "mailbox"]; fileinto :create "Lists"; keep;' | dovecot_adm sieve put -u bo -a lists
 for user in anna bo chen; do
     deliver mx1 "$user" || fail "no mail for $user"
     dovecot_adm mailbox create -u "$user" Sent
@@ -181,7 +203,7 @@ for host in mx1 mx2; do
         "$HOST/$host/dovecot.conf" "$HOST/$host-postfix/etc" >>"$HOST/mail-prod/mail-$host/mailfeed.conf"
     start_feed "$host"
 done
-after 'two mail hosts are attached' "$(once 6)" WARNING
+after 'two mail hosts are attached' "$(once 7)" WARNING
 copy anna bo chen
 safe='all recorded mail exists at two sites'
 after 'doveadm backup copies all mail' "$safe" OK
@@ -197,6 +219,10 @@ dovecot_stop "$HOST/mx1"
 after 'Dovecot of mx1 is stopped' 'YELLOW .*Dovecot on mx1 does not answer' WARNING
 dovecot -c "$HOST/mx1/dovecot.conf" || fail "Dovecot does not start again"
 after 'it runs again' "$safe" OK
+freeze "$(<"$HOST/mx1/run/master.pid")"
+after 'Dovecot of mx1 is frozen' 'YELLOW .*mx1.*(Dovecot|look at all mailboxes)' WARNING
+thaw
+after 'it goes on' "$safe" OK
 
 postfix_stop "$HOST/mx2-postfix"
 after 'Postfix of mx2 is stopped' 'YELLOW .*Postfix on mx2 does not run' WARNING
