@@ -95,7 +95,7 @@ void deletions_count(struct deletions *d, const struct deletions_box *b)
         d->inbox_lost += lost;
         d->inbox_replaced += replaced;
         d->inbox_half |= half;
-        d->inbox_kept |= had_today * 2 > b->ever;
+        d->inbox_kept |= b->had * 2 > b->ever;
     }
 }
 

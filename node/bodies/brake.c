@@ -354,7 +354,8 @@ static enum status on_home_node(struct brake *b, const struct dsync_item *item, 
     struct bytes value[ITEM_FIELDS];
     memcpy(value, item->value, sizeof(value));
     value[ITEM_RENAMED] = value[ITEM_SUBSCRIPTION] = far_future;
-    if (b->flat && value[ITEM_MAILBOX].data == NULL) { /* the copy would make a mailbox of it */
+    /* Maildir++ and Dovecot 2.4 would make a mailbox of a directory that only holds folders. */
+    if (value[ITEM_MAILBOX].data == NULL) {
         value[ITEM_EXISTENCE] = (struct bytes){(const uint8_t *)"n", 1};
     }
     enum status status = add_node(b, &b->home_tree, item);

@@ -107,9 +107,8 @@ struct brake {
     const struct brake_mailbox *known;
     size_t known_n;
     bool held;
-    enum mail_way way; /* the owner sets these three after brake_init() */
+    enum mail_way way; /* the owner sets these two after brake_init() */
     bool follows;
-    bool flat;                   /* of the copy: struct folder_names */
     bool home_inbox, copy_inbox; /* MAIL_LOST: the folder is the INBOX there */
     bool drops;                  /* MAIL_LOST: the last item of the copy is left out */
     struct dsync_stream home, copy;

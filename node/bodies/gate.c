@@ -290,7 +290,6 @@ static void open_dovecot(struct gate_session *s, enum mail_way way)
     brake_deinit(&s->brake); /* of the last run */
     brake_init(&s->brake, s->known, s->known_n, s->scan.held || s->diverged);
     s->brake.way = way;
-    s->brake.flat = s->gate->config->names.flat != 0;
     s->brake.follows = s->mend.kind != MEND_NONE;
     enum status status = dsync_start(&s->relay.dsync, DSYNC_COPY, s->user,
                                      &(struct dsync_mailbox){.guid = s->probe}, NULL);
@@ -417,7 +416,7 @@ static void on_record(struct user_record *r, enum status status)
         session_over(s, MAIL_END_UNSURE, status_text(status));
     } else if (s->end != MAIL_END_DONE) {
         session_over(s, s->end, s->why);
-    } else if (s->gate->config->names.separator == '\0') {
+    } else if (s->mend.kind != MEND_NONE && s->gate->config->names.separator == '\0') {
         session_over(s, MAIL_END_FAILED, "the feed of the copy has just started");
     } else if (s->moved && !s->gate->reported(s->gate, s->user)) {
         /* This store may have mail that the home never had, and the record does not know it yet. */

@@ -63,7 +63,6 @@ static void on_ended(struct child *c)
         dovecot_settings_end(&f->settings);
         memcpy(names->prefix, f->settings.facts.prefix, sizeof(names->prefix));
         names->separator = f->settings.facts.separator;
-        names->flat = f->settings.maildir;
     }
     if (f->stopping) {
         f->step = FACTS_IDLE;

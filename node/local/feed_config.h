@@ -23,7 +23,6 @@ struct copy_limits { /* 0: none */
 struct folder_names {
     char prefix[STORE_PREFIX_SIZE];
     char separator; /* 0: not known yet */
-    uint8_t flat;   /* not 0: Maildir++, which has no directories that only hold folders */
 };
 
 struct feed_config {

@@ -263,7 +263,7 @@ release() {
     service_state
     watchdog_restarts
     bad_configuration_stays_down
-    section 7 "$layout" purge || return
+    section 8 "$layout" purge || return
     purge_holds
     SAID+=("Debian $version: $layout nodes $([[ -n $SYSTEMD ]] && echo 'under systemd' || echo 'by hand, no systemd in containers here')")
 }

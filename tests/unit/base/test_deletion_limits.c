@@ -223,6 +223,9 @@ static void single_deletions_and_the_trash_do_not_wait(void)
     struct deletions few = after((struct deletions_box){.had = 120, .has = 120 - DELETIONS_FEW});
     struct deletions trash = after((struct deletions_box){.use = MAILBOX_TRASH, .had = 120});
     struct deletions replaced = after((struct deletions_box){.had = 120, .has = 120, .came = 4});
+    struct deletions pop3 = after(
+        (struct deletions_box){.use = MAILBOX_INBOX, .ever = 125, .had = 25, .lost_today = 100});
+    CHECK_EQ(deletions_lost(&pop3), 0);
     CHECK(!deletions_wait(&few) && !deletions_wait(&trash) && deletions_wait(&replaced));
 }
 

@@ -323,7 +323,7 @@ static void the_home_decides_names_and_subscriptions(void)
     begin("", false);
     CHECK_OK(home("NNeu\ty\t" WORK "\t31\t8\t1\t5\nNLeer\ty\n"));
     CHECK(passed("NNeu\ty\t" WORK "\t31\t9999999999\t1\t9999999999\n"
-                 "NLeer\ty\t\002\t\002\t9999999999\t\002\t9999999999\n"));
+                 "NLeer\tn\t\002\t\002\t9999999999\t\002\t9999999999\n"));
     CHECK_OK(copy("NWork\ty\t" WORK "\t31\t99\t\002\t99\n"));
     CHECK_EQ(to_home.size, 0); /* or the home would look for its folder under this name */
 }
