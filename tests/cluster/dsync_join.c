@@ -87,7 +87,7 @@ static void closed(struct dsync *d)
 
 static void ended(struct dsync *d)
 {
-    static const char *const names[] = {"runs", "ok", "again", "no_user", "failed"};
+    static const char *const names[] = {"runs", "ok", "more", "again", "no_user", "same", "failed"};
     printf("%s %s. %s\n", d == &ends[0] ? "home" : "copy", names[d->end], d->why);
     smuggle();
     if (d->end == DSYNC_OK) {
