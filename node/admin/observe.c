@@ -256,6 +256,9 @@ static void see_shard(const struct build *b, const Mq__FoundingShard *record,
             r->place = (unsigned)place;
             r->voter = b->o->nodes[place].role != ROLE_STANDBY;
             see_replica(b, s->shard, r);
+            const Mq__ShardView *said = shard_of(b->words[place], s->shard);
+            s->changes_hands |=
+                said != NULL && said->handed_to != 0 && said->handed_age_ms <= SAID_MS_MAX;
         }
     }
     observation_leader(b->o, s);

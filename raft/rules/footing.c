@@ -89,7 +89,7 @@ static enum footing footing_of(const struct observation *o, const struct observe
     if (count(o, s, STANDING_GOOD, false) < voters / 2 + 1) {
         return FOOTING_LOST;
     }
-    if (s->leader < 0) {
+    if (s->leader < 0 && !s->changes_hands) {
         return observation_settling(o) ? FOOTING_FIRM : FOOTING_LEADERLESS; /* STARTING says it */
     }
     survival_judge_shard(o, s, &v);

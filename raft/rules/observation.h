@@ -111,6 +111,7 @@ struct observed_shard {
     unsigned replicas_n;
     int leader;          /* place; -1 = none known now. See observation_leader() */
     bool leader_hearsay; /* another node says so; the leader itself is not heard here */
+    bool changes_hands;  /* its leader has just handed over; the next one may not be heard yet */
     uint64_t term;
     /* Reported by the leader itself. */
     bool led_known;

@@ -239,6 +239,14 @@ static void power_is_back_and_nobody_leads_yet(void)
     }
 }
 
+static void leaders_have_just_handed_over(void)
+{
+    power_is_back_and_nobody_leads_yet();
+    for (unsigned s = SHARD_BJ; s < WORLD_SHARDS; s++) {
+        w.shards[s].changes_hands = true;
+    }
+}
+
 static void state_hashes_differ(void)
 {
     for (unsigned i = 0; i < WORLD_NODES; i++) {
@@ -333,6 +341,7 @@ static const struct situation situations[] = {
      "the clock of bj1 is +299999 ms from the median (limit 100). The node lets"},
     {"19 all are back, and elect", SH1, power_is_back_and_nobody_leads_yet, SEVERITY_RED,
      "NO_LEADER", WHOLE, "no leader for mail-beijing mail-shanghai: 5 of 5 voters are up"},
+    {"a handover is no alarm", SH1, leaders_have_just_handed_over, SEVERITY_OK, "", WHOLE, ""},
     {"22 copies differ", SH1, state_hashes_differ, SEVERITY_RED, "DIVERGENCE", WHOLE,
      "the copies of mail-beijing differ at index 100: bj2 against bj1 sh1 sh2"},
     {"two leaders of one term", SH1, two_leaders_of_one_term, SEVERITY_RED, "TWO_LEADERS", WHOLE,
