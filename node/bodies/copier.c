@@ -292,8 +292,7 @@ static void user_mended(struct copier_lane *l, struct copy_user *u)
 
 /* ---- lanes ---- */
 
-/* If deletions have begun to wait since the gate was asked, the record has told it to follow
- * them. */
+/* Deletions may have begun to wait since the gate was asked. It would let them pass. */
 static bool on_agreed(struct runner *runner)
 {
     struct copier_lane *l = container_of(runner, struct copier_lane, runner);
@@ -332,6 +331,9 @@ static void on_over(struct runner *runner)
         user_failed(c, u, r->end, r->why);
     } else if (r->reached.kind != MEND_NONE) {
         user_mended(l, u);
+    } else if (u->held && r->end < MAIL_END_HELD && u->dsync.size > 0) {
+        forget_state(c, u); /* it hides the deletions that earlier runs have left out */
+        user_copied(c, u, now_ms(c) - r->started_ms, MAIL_END_AGAIN);
     } else {
         u->slow = u->dsync.size > 0 && now_ms(c) - r->started_ms > COPIER_SLOW_MS;
         keep_state(c, u, &runner->relay.dsync.state);

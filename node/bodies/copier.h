@@ -5,8 +5,8 @@
  *   a lane        takes the next user, and makes one run (runner.h)
  *
  * A run brings everything that the copy lacks. So changes during a run lead to one more run, and no
- * change is ever queued by itself. Each user has one run at a time, and rests after it for
- * COPIER_REST times as long as it took: a mailbox with 100,000 messages delays nobody.
+ * change is ever queued by itself. Each user has one run at a time, and rests after a long one for
+ * about COPIER_REST times as long as it took: a mailbox with 100,000 messages delays nobody.
  *
  * A user who fails waits longer each time. A run uses the state that the last one returned, and
  * needs only a few round trips then. After any failure the state is forgotten, and the next run
