@@ -107,6 +107,7 @@ static void on_taken(struct takeover *t, const char *user)
     struct feed_user *u = roster_find(&f->roster, user);
     if (u != NULL) {
         u->leads = true;
+        u->raised_ms = uv_now(f->loop);
     }
     feed_take_hint(f, user, HINT_EVENT);
 }

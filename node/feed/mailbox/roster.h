@@ -91,9 +91,10 @@ struct feed_user {
     uint32_t shard;            /* 0: not known yet */
     uint64_t clean_ms;         /* all that it held then is reported (position.h); 0: never */
     struct ask_lease lease;
-    bool leads;        /* the record follows this store, so the user is at home here */
-    bool expects_mail; /* its next visit is a quick one */
-    unsigned misled;   /* such visits in a row that found nothing */
+    bool leads;         /* the record follows this store, so the user is at home here */
+    bool expects_mail;  /* its next visit is a quick one */
+    unsigned misled;    /* such visits in a row that found nothing */
+    uint64_t raised_ms; /* when this store became the home, and skipped UIDs; 0: it did not */
     struct copy_user copy;
     char name[];
 };

@@ -400,19 +400,22 @@ static void count_gone(struct visit *v, bool whole)
 static struct deletions count_losses(const struct visit *v)
 {
     struct deletions d = v->gone_losses;
+    /* Skipped UIDs would look like new messages that have replaced the old ones. */
+    bool skipped = v->restores || v->user->clean_ms < v->user->raised_ms;
     char name[MAILBOX_NAME_MAX + 1];
     for (uint32_t i = 0; i < v->boxes_n; i++) {
         const struct visit_box *b = &v->boxes[i];
         visit_report_name(v, b->name, name);
-        deletions_count(&d,
-                        &(struct deletions_box){
-                            .use = deletions_use(name),
-                            .ever = b->uidnext - 1,
-                            .came = b->uidnext > b->had_uidnext ? b->uidnext - b->had_uidnext : 0,
-                            .had = b->had,
-                            .has = b->messages,
-                            .lost_today = d.day.since_ms != 0 ? b->lost_today : 0,
-                        });
+        deletions_count(
+            &d,
+            &(struct deletions_box){
+                .use = deletions_use(name),
+                .ever = b->uidnext - 1,
+                .came = !skipped && b->uidnext > b->had_uidnext ? b->uidnext - b->had_uidnext : 0,
+                .had = b->had,
+                .has = b->messages,
+                .lost_today = d.day.since_ms != 0 ? b->lost_today : 0,
+            });
     }
     return d;
 }
