@@ -92,7 +92,7 @@ static void session_over(struct gate_session *s, enum mail_end end, const char *
                  why);
     }
     if (ran) {
-        g->copied(g, s->user, s->mend.kind != MEND_NONE);
+        g->copied(g, s->user, s->mend.kind != MEND_NONE && s->way == MAIL_TO_COPY);
     }
     if (s->connected) {
         relay_end(&s->relay, end, why);

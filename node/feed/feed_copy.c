@@ -70,12 +70,19 @@ static void gate_name_here(struct gate *g, char *name)
     name_here(&f->copier, name);
 }
 
-/* Restored mailboxes have another history, so their MODSEQs do not tell what has changed. */
+/* Mended mailboxes have another history, so their MODSEQs do not tell what has changed. */
+static void compare_in_full(struct feed_user *u)
+{
+    for (uint32_t i = 0; u != NULL && i < u->mailboxes_n; i++) {
+        u->mailboxes[i].cursor.resync = true;
+    }
+}
+
 static void verify(struct copier *c, struct copy_user *copy)
 {
     struct feed_user *u = container_of(copy, struct feed_user, copy);
-    for (uint32_t i = 0; copy->mend.kind == MEND_RESTORE && i < u->mailboxes_n; i++) {
-        u->mailboxes[i].cursor.resync = true;
+    if (copy->mend.kind == MEND_RESTORE) {
+        compare_in_full(u);
     }
     u->patient_until_ms = 0;
     feed_enqueue(c->arg, u, COPIER_REPORT_MS);
@@ -86,6 +93,7 @@ static void on_copied(struct gate *g, const char *user, bool mended)
     struct feed *f = g->arg;
     struct feed_user *u = roster_find(&f->roster, user);
     if (mended) {
+        compare_in_full(u);
         feed_take_hint(f, user, HINT_TOUCH);
     } else if (u != NULL && copies(f)) {
         visit_quickly(f, u);

@@ -295,7 +295,8 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
         /* Sieve scripts travel as attributes of the INBOX, and only when it has this name. */
         if (inbox && status_of(s, "guid", scripts.text).text[0] != '\0') {
             (void)RUN(s, "mailbox delete", "-e", "--", staged.text);
-            if (!pull(s, o)) {
+            /* A Maildir has got a new index, which has forgotten the raised MODSEQ. */
+            if (!pull(s, o) || !work_folder_raise(s, o, name.text)) {
                 return false;
             }
             work_folder_remove(s, o, WORK_SCRIPTS);

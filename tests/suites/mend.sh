@@ -1,6 +1,6 @@
 #!/bin/bash
 # mend: copy restore, repair and seed make home and copy equal again, and lose nothing.
-# seconds: 90
+# seconds: 130
 # seconds-max: 400
 set -uo pipefail
 export LC_ALL=C
@@ -131,6 +131,6 @@ a_seed_is_completed() {
         two_sites_feed shanghai && until_ 60 plan_has seed shanghai '.messages == 10' && order seed shanghai &&
         two_sites_feed beijing && all_is_well $CHEN && diff "$D/old" <(ids beijing $CHEN 'mailbox uid guid')
 }
-status_is_ok() { until_ 90 all_mail_is_twice || ! cluster_ctl status; }
+status_is_ok() { until_ 90 all_mail_is_twice || { cluster_ctl status; return 1; }; }
 check "copy seed completes an old image, and changes nothing at home" a_seed_is_completed
 check "status has nothing left to say" status_is_ok

@@ -141,10 +141,17 @@ void feed_user_unload(struct feed_user *u)
     u->mailboxes_n = 0;
 }
 
+bool roster_refilled(const struct feed_mailbox *m, const struct listing_row *row)
+{
+    const struct pull_cursor *c = &m->cursor;
+    return m->present && !c->in_progress && c->uidvalidity == row->uidvalidity &&
+           (uint64_t)row->messages + c->uidnext > (uint64_t)m->messages + row->uidnext;
+}
+
 bool roster_differs(const struct feed_mailbox *m, const struct listing_row *row, uint64_t name_hash)
 {
     const struct pull_cursor *c = &m->cursor;
     return !m->present || c->resync || c->in_progress || c->uidvalidity != row->uidvalidity ||
            c->uidnext != row->uidnext || c->modseq != row->highestmodseq ||
-           m->name_hash != name_hash;
+           m->name_hash != name_hash || roster_refilled(m, row);
 }

@@ -117,6 +117,8 @@ enum status feed_user_get(struct feed_user *u, const struct uuid *guid,
                           struct feed_mailbox **out_m);
 void feed_user_unload(struct feed_user *u);
 uint64_t feed_name_hash(const char *name);
+/* Has the mailbox more new messages than new UIDs? Then old messages are back, with old MODSEQs. */
+bool roster_refilled(const struct feed_mailbox *m, const struct listing_row *row);
 /* Would a pull of this mailbox find a change? name: as reports have it. */
 bool roster_differs(const struct feed_mailbox *m, const struct listing_row *row,
                     uint64_t name_hash);

@@ -139,8 +139,11 @@ void visit_add_box(struct visit *v, const struct listing_row *row)
         v->listing_status = STATUS_NO_MEMORY;
         return;
     }
-    const struct feed_mailbox *m = feed_user_find(v->user, &row->guid);
+    struct feed_mailbox *m = feed_user_find(v->user, &row->guid);
     bool known = m != NULL && m->present;
+    if (known && roster_refilled(m, row)) {
+        m->cursor.resync = true;
+    }
     bool counts_on = known && m->cursor.uidvalidity == row->uidvalidity;
     v->boxes[v->boxes_n++] = (struct visit_box){
         .guid = row->guid,
