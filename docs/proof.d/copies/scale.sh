@@ -27,8 +27,8 @@ fill() { # USER MESSAGES FOLDER...: the user's mail appears at once
         for my $folder (@folders) {
             make_path(map { "$top/$folder/$_" } qw(cur new tmp));
             for (1 .. $n) {
-                my $text = sprintf "Subject: %d\r\n\r\n%s", ++$i, ("y" x 70 . "\r\n") x 28;
-                open my $file, ">", sprintf("$top/$folder/cur/1700000000.M${i}P$$.host,S=%1\$d,W=%1\$d:2,S", length $text) or die $!;
+                my $text = sprintf "Subject: %d\n\n%s", ++$i, join "", ("y" x 70 . "\n") x 28;
+                open my $file, ">", sprintf("$top/$folder/cur/1700000000.M${i}P$$.host,S=%d,W=%d:2,S", length $text, 30 + length $text) or die $!;
                 print $file $text;
             }
         }' "$D/new/Maildir" "${@:2}" && chown -R "$DOVECOT_MAIL_UID" "$D/new" && put "$D/new" "$D/beijing/home/$1"
@@ -51,7 +51,7 @@ until until_ 60 left_is 0; do
     [[ $((SECONDS - began)) -lt 3600 ]] || fail "the first copy does not end"
 done
 rate=$((MESSAGES / (SECONDS - began))) processor_us=$((($(hosts_ms) - before_ms) * 1000 / MESSAGES))
-files=$(find "$D/shanghai/home" -name '1700000000.*' | wc -l)
+files=$(find "$D/shanghai/home" -type f -name '[0-9]*,S=*' | wc -l)
 [[ $files -eq $MESSAGES ]] && mail_equal "${USERS[RANDOM % ${#USERS[@]}]}" || fail "the copy has $files files, or differs"
 echo "they are copied: $rate a second, $processor_us microseconds of processor each ($SECONDS s)"
 
