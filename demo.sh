@@ -132,11 +132,11 @@ for site in beijing shanghai; do
         printf '[postfix]\nenabled = yes\nconfig_directories = %s\ninterval = 1s\n' "$POSTFIX_CONF"
         printf '[copy]\nto = %s@127.0.0.1:%s\nlisten = 127.0.0.1:%s\n' "${OTHER_SITE[$site]}" \
             "${COPY_PORT[${OTHER_SITE[$site]}]}" "${COPY_PORT[$site]}"
-    } >"$D/feed-$site.conf"
+    } >"$D/feed-$site.conf" 2>/dev/null
     "$CLUSTER_BIN/mailfeed" "$D/feed-$site.conf" >"$D/feed-$site.log" 2>&1 </dev/null &
     FEEDS[$site]=$!
     disown $!
-    note "$site: Postfix $(postconf -h mail_version), Dovecot $(dovecot_version) and mailfeed, for 20 users of its own and copies of the other's"
+    note "$site: Postfix $(postconf -dh mail_version), Dovecot $(dovecot_version) and mailfeed, for 20 users of its own and copies of the other's"
 done
 
 # Four senders a site, each for five of its users; every tenth message goes where nobody listens, and stays queued.

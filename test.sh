@@ -16,10 +16,9 @@
 #       suite NAME: N passed, N failed, N skipped
 #
 # Comments at its top tell the runner more:   # seconds: N         what it usually takes on two quiet cores (default 60)
-#                                             # seconds-max: N     killed after that (default 300)
 #                                             # quick: yes         runs in quick too
 # No line, a timeout, or an exit code that contradicts the line counts as one failure. Where the machine is slow, $MQ_PATIENCE is
-# how many times longer than usual a suite waits for what it expects, and seconds-max is as many times longer. MQ_SEED=N repeats a
+# how many times longer than usual a suite waits for what it expects, and its time limit is as many times longer. MQ_SEED=N repeats a
 # run; what everything printed stays in build/test-logs. The last line is `N passed, N failed, N skipped`.
 set -uo pipefail
 cd "$(dirname "$0")" || exit 2
@@ -158,7 +157,8 @@ run_suite() {
     name=$(basename "$file" .sh)
     log=$LOGS/suite-$name.log
     fits "$file" "$name" || return
-    seconds=$(($(said_at_top "$file" seconds-max 300) * MQ_PATIENCE))
+    # The limit only ends a suite that hangs. A slow disk makes a good one take three times as long.
+    seconds=$(((${MQ_GRACE_SECONDS:-300} + 3 * $(said_at_top "$file" seconds 60)) * MQ_PATIENCE))
     [[ $seconds -le $(seconds_left) ]] || seconds=$(seconds_left)
     now=$SECONDS
     MQ_TMP=$(mktemp -d)

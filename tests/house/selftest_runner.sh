@@ -43,8 +43,8 @@ expect "an unknown suite is refused, and those that exist are named"
 suite third 1 - 'exit 1'
 ! run third && [[ $(tail -n 1 said) == '0 passed, 1 failed, 0 skipped' ]]
 expect "a suite without a closing line has failed"
-suite third 1 'seconds-max: 1' 'sleep 3000'
-! run third && grep -q 'suite third: FAILED, exit code 124' said
+suite third 1 - 'sleep 3000'
+! MQ_GRACE_SECONDS=0 run third && grep -q 'suite third: FAILED, exit code 124' said
 expect "a suite that hangs has failed"
 
 # Seeds whose order begins with b, c and a.

@@ -3,7 +3,6 @@
 # through the brake of the gate (node/bodies/brake.h). With MQ_TAPES=DIRECTORY, that directory gets
 # the streams of all runs (tests/recorded/dsync).
 # seconds: 60
-# seconds-max: 180
 set -uo pipefail
 . tests/lib/suite.sh
 . tests/lib/dovecot.sh

@@ -2,7 +2,6 @@
 # compose: the images, the lab of docker/compose.yml, and two of the situations of docker/failover-test (all six: docs/proof.sh mail/compose).
 # Without Docker it is skipped; where there is a Docker socket that is a failure.
 # seconds: 90
-# seconds-max: 480
 set -uo pipefail
 export LC_ALL=C
 source tests/lib/suite.sh

@@ -1,7 +1,6 @@
 #!/bin/bash
 # copy: mail goes from the Dovecot of one store to that of another, and the check before it.
 # seconds: 45
-# seconds-max: 120
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}

@@ -2,7 +2,6 @@
 # ctl: clusterctl against a real cluster, without a terminal and with one: it never hangs and never asks back, its output is what it says it is,
 # and events, top, settings and operations tell what really happened.
 # seconds: 60
-# seconds-max: 300
 set -uo pipefail
 export LC_ALL=C.UTF-8
 unset NO_COLOR MAILQUORUM_CONFIG

@@ -2,13 +2,15 @@
 # The demo, with programs built before: real mail in two sites, a leader killed, a shard moved, every record compared. It is left running,
 # and what it says then is tried: each hint names what is there, and what ends it leaves nothing.
 # No time is judged here (docs/proof.sh cluster/demo does that). Without root it is skipped, as Postfix would be.
-# seconds: 60
-# seconds-max: 200
+# seconds: 130
 set -uo pipefail
 export LC_ALL=C
 source tests/lib/suite.sh
 end=''
-clean_up() { [[ -z $end || ! -x $end ]] || "$end"; }
+clean_up() {
+    [[ -n $end || ! -f $MQ_TMP/demo ]] || tail -n 20 "$MQ_TMP/demo" # how far it came
+    [[ ! -x $end ]] || "$end"
+}
 suite_begin demo clean_up
 
 # A copy in a folder that anybody may enter: what it needs beyond this is not there.

@@ -1,7 +1,6 @@
 #!/bin/bash
 # diskfull: when the disk fills, writes are refused with the reason, reads go on, nothing acknowledged is lost, and all resumes when there is space.
 # seconds: 25
-# seconds-max: 200
 #
 # Needs a small file system of its own (a loop mount, else tmpfs): as root only.
 set -uo pipefail

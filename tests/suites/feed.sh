@@ -2,7 +2,6 @@
 # feed: mailfeed between a real Dovecot and a cluster that misbehaves: whatever happens, the cluster ends with exactly what
 # doveadm says: mailboxes, UIDs, GUIDs, flags, keywords, MODSEQ, sizes and dates.
 # seconds: 130
-# seconds-max: 280
 #
 # The cluster is tests/cluster/feed_fake_cluster.c: a plain model that checks every rule a feed must keep.
 set -uo pipefail

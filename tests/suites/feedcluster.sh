@@ -2,7 +2,6 @@
 # feedcluster: real mail in a real Dovecot, mailfeed, and a real cluster whose leaders are killed meanwhile: at rest every node holds exactly
 # what doveadm says: mailboxes, UIDs, GUIDs, flags, keywords, MODSEQ, sizes and dates; all digests are equal.
 # seconds: 60
-# seconds-max: 240
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}

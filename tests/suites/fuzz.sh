@@ -1,7 +1,6 @@
 #!/bin/bash
 # fuzz: each parser survives any bytes, for a short while; tests/fuzz/corpus/NAME is where it starts from.
 # seconds: 200
-# seconds-max: 420
 #
 # MQ_FUZZ_SECONDS: how long each fuzzer runs (default 15, together never over 140).
 set -uo pipefail

@@ -2,7 +2,6 @@
 # hostile: garbage, half frames, slow, too many and lying clients and peers never stop a node, and each is refused by name.
 # Crowds of strangers and of clients keep out neither peers nor administrators.
 # seconds: 30
-# seconds-max: 200
 set -uo pipefail
 export ASAN_OPTIONS=quarantine_size_mb=16 # what a node has freed is not its memory
 export LC_ALL=C

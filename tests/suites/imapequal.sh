@@ -2,7 +2,6 @@
 # Random IMAP operations on a real Dovecot, read from the other site's node: 75 with Dovecot's hints, 75 without and with feed and nodes killed.
 # docs/proof.sh mail/imap-equal, shorter and with sanitizers.
 # seconds: 100
-# seconds-max: 280
 set -uo pipefail
 . tests/lib/dovecot.sh
 if [[ ! $(dovecot_version) =~ ^2\.[34]$ ]] || ! command -v jq >/dev/null; then

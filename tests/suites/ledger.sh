@@ -3,7 +3,6 @@
 # The two minutes of docs/proof.sh cluster/ledger, shorter and with sanitizers: no figure is judged.
 # Two of the five run the next release, as in the middle of an upgrade.
 # seconds: 40
-# seconds-max: 200
 set -uo pipefail
 CLUSTER_NEXT='bj2 sh1' LEDGER_RATE=400 tests/cluster/ledger.sh "$MQ_BUILD_ASAN" 20 5 1 1 "$MQ_TMP"
 code=$?

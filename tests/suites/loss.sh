@@ -2,7 +2,6 @@
 # loss: two mail hosts with a Dovecot and a feed each, in two sites of one cluster: what each site knows of the other, and what
 # `clusterctl report lost-site` says is what the stores really hold.
 # seconds: 50
-# seconds-max: 120
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_GCC/bin}

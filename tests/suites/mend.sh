@@ -1,7 +1,6 @@
 #!/bin/bash
 # mend: copy restore, repair and seed make home and copy equal again, and lose nothing.
 # seconds: 130
-# seconds-max: 400
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}

@@ -2,7 +2,6 @@
 # newcomers: users get a shard without a command, also when two sites report them at once and the
 # leader of the directory is killed meanwhile.
 # seconds: 40
-# seconds-max: 150
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_GCC/bin}

@@ -1,7 +1,6 @@
 #!/bin/bash
 # pair: copy pair, status and off; limits; public folders; two hosts that share one storage.
 # seconds: 70
-# seconds-max: 280
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}

@@ -2,7 +2,6 @@
 # partition: links between real processes are cut, silenced, made one-way and slowed; the majority serves on, the minority says that it cannot,
 # nothing acknowledged is lost, and all copies are equal after healing.
 # seconds: 75
-# seconds-max: 240
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${MQ_BUILD_GCC:-build/gcc}/bin

@@ -2,7 +2,6 @@
 # queue: mail through a real Postfix whose postqueue is cut at random: the cluster's items and outcomes are Postfix' own. And the same
 # from the journal, with programs that say what they are told. And what rights it takes to read a queue without being root.
 # seconds: 60
-# seconds-max: 240
 set -uo pipefail
 export CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}
 MQ_TMP=${MQ_TMP:-$(mktemp -d)}

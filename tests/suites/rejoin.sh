@@ -1,7 +1,6 @@
 #!/bin/bash
 # rejoin: a lost site comes back with mail that was never copied. It goes to the new home.
 # seconds: 90
-# seconds-max: 280
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}

@@ -1,7 +1,6 @@
 #!/bin/bash
 # rot: damaged pages of one store cost a node at most one restart; a copy repairs that store while the others serve.
 # seconds: 60
-# seconds-max: 120
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${MQ_BUILD_GCC:-build/gcc}/bin

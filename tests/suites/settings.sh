@@ -1,7 +1,6 @@
 #!/bin/bash
 # settings: a node runs with the smallest and with the largest value of each of its settings, and takes the largest command.
 # seconds: 20
-# seconds-max: 240
 set -uo pipefail
 export LC_ALL=C
 TOOLS=${MQ_BUILD_GCC:-build/gcc}

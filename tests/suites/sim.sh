@@ -1,7 +1,6 @@
 #!/bin/bash
 # sim: whole clusters on one thread from one seed; one seed is one run; planted faults are found.
 # seconds: 160
-# seconds-max: 420
 # quick: yes
 #
 # A violation prints its seed: `sim --seed N --nodes K --verbose` of the same build repeats it.

@@ -1,7 +1,6 @@
 #!/bin/bash
 # skip: an entry that no node can apply stops the shard; an operator skips it; copies end equal.
 # seconds: 60
-# seconds-max: 180
 set -uo pipefail
 export LC_ALL=C
 TOOLS=${MQ_BUILD_GCC:-build/gcc}

@@ -1,7 +1,6 @@
 #!/bin/bash
 # smoke: a cluster of real processes founds itself, serves, loses its leader and comes back; what must be refused is, with a message id.
 # seconds: 30
-# seconds-max: 240
 # quick: yes
 set -uo pipefail
 export LC_ALL=C

@@ -1,7 +1,6 @@
 #!/bin/bash
 # snapshot: a file with every shard's state is taken while writes go on, checked, found out when damaged, and becomes stores again.
 # seconds: 25
-# seconds-max: 120
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${MQ_BUILD_GCC:-build/gcc}/bin

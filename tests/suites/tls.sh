@@ -2,7 +2,6 @@
 # tls: every way into TLS but the right one, tried with openssl at a node's port: each is refused, its reason stands in the node's log,
 # and the node serves on. Then the files a node starts with, the change of certificates while it runs, and what our own clients refuse.
 # seconds: 30
-# seconds-max: 240
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${MQ_BUILD_ASAN:-build/asan}/bin

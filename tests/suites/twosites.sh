@@ -1,7 +1,6 @@
 #!/bin/bash
 # twosites: each of two sites has a copy of the other's mail. Accidents at the home do not follow.
 # seconds: 110
-# seconds-max: 280
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}

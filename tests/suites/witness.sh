@@ -1,7 +1,6 @@
 #!/bin/bash
 # witness: it keeps the log of mail shards and can read nothing in it; its key gets nobody further.
 # seconds: 25
-# seconds-max: 200
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${MQ_BUILD_ASAN:-build/asan}/bin

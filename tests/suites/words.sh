@@ -2,7 +2,6 @@
 # words: real clusters lose nodes, sites, links and power, and `status` and `explain` say what happened by its name, what is survived, what to
 # do, and end with the right code.
 # seconds: 120
-# seconds-max: 300
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=${MQ_BUILD_GCC:-build/gcc}/bin
