@@ -21,7 +21,23 @@ enum shard_state {
 enum node_state {
     NODE_RUNNING,
     NODE_STOPPING,
-    NODE_UNFOUNDED /* the details say what it awaits */
+    NODE_UNFOUNDED, /* the details say what it awaits */
+    NODE_EMPTIED    /* it has lost its data directory, and must be replaced */
+};
+
+/* How far a node takes part in its shards. */
+enum duty {
+    DUTY_FULL,
+    DUTY_DRAINED,   /* it votes, and leads only if no other node can */
+    DUTY_SUSPENDED, /* it gets the log, and does not vote */
+    DUTY_LEAVES
+};
+
+/* What the answers of a shard's leader wait for. */
+enum durability_state {
+    DURABILITY_MAJORITY,
+    DURABILITY_CROSS_SITE, /* and two sites have all that was acknowledged */
+    DURABILITY_FALLEN      /* cross-site is wanted, but the second site is gone or slow */
 };
 
 /* Where the lag of a copy is going. */

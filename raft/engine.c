@@ -507,6 +507,12 @@ bool engine_transferring(const struct engine *e)
     return engine_role_of(e) == ENGINE_LEADER && e->raft.leader_state.transferee != 0;
 }
 
+uint64_t engine_change_index(const struct engine *e)
+{
+    uint64_t open = e->raft.configuration_uncommitted_index;
+    return open != 0 ? open : e->raft.configuration_committed_index;
+}
+
 void engine_get_configuration(const struct engine *e, struct engine_configuration *out_c)
 {
     static const enum engine_member_role roles[] = {

@@ -219,6 +219,8 @@ uint64_t engine_match(const struct engine *e, uint64_t replica); /* leader only;
 bool engine_installing(const struct engine *e);
 bool engine_transferring(const struct engine *e);
 void engine_get_configuration(const struct engine *e, struct engine_configuration *out_c);
+/* The entry of that configuration, committed or not. */
+uint64_t engine_change_index(const struct engine *e);
 
 /* Tests switch single guards off by bit to show the fault they hold off
  * (tests/unit/raft/test_guard.c). Product code never calls it. */

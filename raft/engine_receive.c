@@ -215,7 +215,14 @@ static enum status receive_vote(struct engine *e, const struct engine_message *m
         .disrupt_leader = m->vote.disrupt_leader,
         .pre_vote = m->vote.pre_vote,
     };
-    return message_run(e, m, &to, &step);
+    struct raft_server *standby = guard_standby(&e->raft);
+    if (standby == NULL) {
+        return message_run(e, m, &to, &step);
+    }
+    standby->role = RAFT_VOTER;
+    enum status status = message_run(e, m, &to, &step);
+    standby->role = RAFT_STANDBY;
+    return status;
 }
 
 static enum status receive_vote_result(struct engine *e, const struct engine_message *m)

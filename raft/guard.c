@@ -195,6 +195,19 @@ bool guard_solo(const struct raft *r)
     return voters == 1 && ours;
 }
 
+/* The library lets only a voter vote. But a standby may lack the entry that made it a voter, while
+ * the others need its vote by now. It is safe to vote: the candidate knows whose votes count. */
+struct raft_server *guard_standby(struct raft *r)
+{
+    for (unsigned i = 0; i < r->configuration.n; i++) {
+        struct raft_server *s = &r->configuration.servers[i];
+        if (s->id == r->id && s->role == RAFT_STANDBY) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
 /* A server demoted to spare keeps its last_send, so raft_timeout() stays in the past. */
 uint64_t guard_timer(const struct raft *r, uint64_t last_tick)
 {

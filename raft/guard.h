@@ -48,6 +48,7 @@ bool guard_noop_missing(
 bool guard_noop_committed(const struct raft *r); /* F12: an entry of the own term is committed */
 bool guard_solo(
     const struct raft *r); /* F2: the only voter is us: a new leadership needs a new term */
+struct raft_server *guard_standby(struct raft *r); /* F4: our own row, if we are a standby */
 uint64_t guard_timer(const struct raft *r, uint64_t last_tick); /* F13 */
 
 #endif

@@ -132,10 +132,26 @@ enum status host_add_shard(struct host *h, const struct shard_options *o, struct
     return OK;
 }
 
+void host_remove_shard(struct host *h, shard_id id)
+{
+    struct shard *s = host_find_shard(h, id);
+    const struct log_state *known = log_state_find(h->log, id);
+    if (s != NULL) {
+        shard_close(s);
+        shard_set_state(s, SHARD_CLOSED, "the shard was removed");
+    }
+    if (known != NULL && !known->removed) {
+        struct log_state state = *known;
+        state.removed = true;
+        state.snapshot_index = log_last_index(h->log, id);
+        log_install(h->log, &state);
+    }
+}
+
 struct shard *host_find_shard(struct host *h, shard_id id)
 {
     for (uint32_t i = 0; i < h->shards_n; i++) {
-        if (h->shards[i]->o.shard == id) {
+        if (h->shards[i]->o.shard == id && !h->shards[i]->closing) {
             return h->shards[i];
         }
     }
@@ -145,7 +161,9 @@ struct shard *host_find_shard(struct host *h, shard_id id)
 void host_each_shard(struct host *h, void (*each)(void *arg, struct shard *s), void *arg)
 {
     for (uint32_t i = 0; i < h->shards_n; i++) {
-        each(arg, h->shards[i]);
+        if (!h->shards[i]->closing) {
+            each(arg, h->shards[i]);
+        }
     }
 }
 
@@ -401,7 +419,6 @@ void host_close(struct host *h)
     h->closing = true;
     copy_sources_close(h);
     for (uint32_t i = 0; i < h->shards_n; i++) {
-        h->shards[i]->closing = true;
         shard_free(h->shards[i]);
     }
     log_close(h->log);

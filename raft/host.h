@@ -78,6 +78,9 @@ enum status host_open(const struct host_options *o, struct host **out_host, stru
 /* Starts a shard; later failures show in its state and in log lines. EXISTS, FULL, PERMISSION (the
  * log was damaged once: this node founds no new shard). */
 enum status host_add_shard(struct host *h, const struct shard_options *o, struct error *e);
+/* The shard no longer exists: its replica stops for good, and its entries leave the log. It need
+ * not run here. A struct shard stays valid until host_close. */
+void host_remove_shard(struct host *h, shard_id id);
 struct shard *host_find_shard(struct host *h, shard_id id);
 void host_each_shard(struct host *h, void (*each)(void *arg, struct shard *s), void *arg);
 struct log *host_log(struct host *h);

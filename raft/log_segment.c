@@ -130,7 +130,7 @@ static enum status open_one(struct log *l, uint64_t id, struct error *e)
         return error_set(
             e, STATUS_WRONG_FORMAT,
             "%s: its size is %llu, but every segment of this log has %u bytes: put the old file "
-            "back. If it is lost, this node needs member replace (a later release)",
+            "back. If it is lost, this node needs clusterctl member replace",
             path, (unsigned long long)size, l->options.segment_bytes);
     }
     if (s != OK || log_segment_add(l, id, f) == NULL) {

@@ -26,30 +26,6 @@ bool shard_witness(const struct shard *s)
     return s->o.machine.ops == NULL;
 }
 
-int shard_member_find(const struct shard *s, uint64_t replica)
-{
-    for (uint32_t i = 0; i < s->o.members_n; i++) {
-        if (s->o.members[i].replica == replica) {
-            return (int)i;
-        }
-    }
-    return -1;
-}
-
-bool shard_voter(const struct shard *s, uint32_t member)
-{
-    return s->o.members[member].role != ROLE_STANDBY;
-}
-
-uint32_t shard_majority(const struct shard *s)
-{
-    uint32_t voters = 0;
-    for (uint32_t i = 0; i < s->o.members_n; i++) {
-        voters += shard_voter(s, i) ? 1 : 0;
-    }
-    return voters / 2 + 1;
-}
-
 bool shard_active(const struct shard *s)
 {
     return s->engine != NULL && !s->closing &&
@@ -116,6 +92,9 @@ void shard_set_state(struct shard *s, enum shard_state state, const char *format
 /* U19: any error of a step but a refusal means the engine can't go on. */
 void shard_check_engine(struct shard *s, enum status status, const char *what)
 {
+    if (s->members_stale) {
+        shard_members_follow(s);
+    }
     switch (status) {
         case OK:
         case STATUS_NOT_LEADER:
@@ -253,13 +232,22 @@ struct shard *shard_new(struct host *h, const struct shard_options *o)
     shard_writer_init(s);
     shard_reader_init(s);
     s->lag_sample_every_ms = 50;
-    int self = shard_member_find(s, o->replica);
-    if (self < 0 || s->writer.entries == NULL) {
+    if (shard_member_find(s, o->replica) < 0 || s->writer.entries == NULL) {
         shard_free(s);
         return NULL;
     }
-    s->self = (uint32_t)self;
+    shard_set_wishes(s, o);
     return s;
+}
+
+void shard_close(struct shard *s)
+{
+    s->closing = true;
+    shard_install_cancel(s);
+    shard_reader_lost(s, STATUS_CLOSED);
+    shard_reader_complete(s);
+    shard_writer_lost(s);
+    shard_writer_complete(s);
 }
 
 void shard_free(struct shard *s)
@@ -267,11 +255,7 @@ void shard_free(struct shard *s)
     if (s == NULL) {
         return;
     }
-    shard_install_cancel(s);
-    shard_reader_lost(s, STATUS_CLOSED);
-    shard_reader_complete(s);
-    shard_writer_lost(s);
-    shard_writer_complete(s);
+    shard_close(s);
     shard_writer_deinit(s);
     shard_apply_deinit(s);
     for (struct list *n = list_pop(&s->held); n != NULL; n = list_pop(&s->held)) {
@@ -309,7 +293,9 @@ static void carry_entries(struct shard *s, const struct engine_update *u)
     for (uint32_t i = 0; i < u->entries_n; i++) {
         entries[i] =
             (struct log_new_entry){u->entries[i].term, u->entries[i].type, u->entries[i].payload};
+        s->members_stale |= entries[i].type == ENTRY_CHANGE;
     }
+    s->members_stale |= u->entries_first <= s->change_index;
     must(u->entries_first > s->applier.applied || s->lost); /* applied is committed: never cut */
     log_append(s->host->log, s->o.shard, u->entries_first, entries, u->entries_n);
     if (s->stored >= u->entries_first) {
@@ -329,6 +315,7 @@ static void carry_role(struct shard *s, const struct engine_update *u)
     shard_moves_follow(s, s->leader, u->term, host_now(s->host));
     if (u->role == ENGINE_LEADER && !was_leader) {
         s->elections_total++;
+        s->answered_index = log_last_index(s->host->log, s->o.shard);
         s->led_since_ms = host_now(s->host);
         log_info("event=shard.leading shard=%u name=%s term=%llu", s->o.shard, s->o.name,
                  (unsigned long long)u->term);
@@ -485,7 +472,7 @@ void shard_durable(struct shard *s)
     advance_stored(s);
     shard_release_held(s);
     s->dirty = true;
-    if (s->founding_sequence != 0 && s->founding_sequence <= s->host->durable) {
+    if (!s->closing && s->founding_sequence != 0 && s->founding_sequence <= s->host->durable) {
         s->founding_sequence = 0;
         shard_start_engine(s);
     }
@@ -514,8 +501,8 @@ static void submit_barrier(struct shard *s)
  * durable (U2), so all of them must be. */
 static bool may_reopen(struct shard *s)
 {
-    if (!s->reopen || host_now(s->host) < s->reopen_ms || !shard_quiet(s) || s->fetch != NULL ||
-        s->install_sequence > s->host->durable) {
+    if (!s->reopen || s->closing || host_now(s->host) < s->reopen_ms || !shard_quiet(s) ||
+        s->fetch != NULL || s->install_sequence > s->host->durable) {
         return false;
     }
     advance_stored(s);
@@ -594,6 +581,8 @@ void shard_tick(struct shard *s, uint64_t now_ms)
         judge_level(s);
         shard_lead_tick(s, now_ms);
         shard_lag_sample(s, now_ms);
+        shard_members_tick(s, now_ms);
+        shard_sites_tick(s, now_ms);
     }
     shard_writer_tick(s, now_ms);
     shard_reader_tick(s, now_ms);

@@ -22,6 +22,7 @@
 #include "proto/states.h"
 #include "raft/engine.h"
 #include "raft/rules/fair.h"
+#include "raft/rules/membership.h"
 #include "raft/rules/move.h"
 #include "raft/state_machine.h"
 
@@ -52,6 +53,7 @@ struct shard_submit {
         status; /* APPLIED: what apply said (OK or a named refusal of the command) ; else why */
     uint64_t index, term;
     struct block *result; /* encoded mq.Result or NULL; the caller unrefs */
+    bool cross_site;      /* data voters of two sites have it on disk */
     /* the shard's */
     struct list link;
     uint64_t entry_index; /* 0: still in the open batch, or before it */
@@ -71,31 +73,39 @@ struct shard_read {
     uint64_t id;
 };
 
+#define SHARD_RANK_LAST 2000u
+
 struct shard_member {
     uint64_t replica;
     node_id node;
     enum node_role role;
     char site[NAME_MAX_BYTES + 1];
     uint32_t rank; /* 0 = most preferred to lead (position of its site in the preference) */
+    enum duty duty;
 };
 
 struct shard_options {
     shard_id shard;
     char name[NAME_MAX_BYTES + 1];
     struct epoch epoch;
-    uint64_t replica; /* ours */
-    struct shard_member
-        members[MEMBERS_MAX]; /* of the founding configuration, the same order everywhere */
+    uint64_t replica;                         /* ours */
+    struct shard_member members[MEMBERS_MAX]; /* as wanted; ours is among them */
     uint32_t members_n;
     struct state_machine machine; /* ops NULL: witness of a mail shard */
     bool found;                   /* may create the replica when the log never held it (I1) */
-    struct block *tick_command;   /* encoded mq.Command proposed when sm_due says so; counted */
+    /* A new replica begins empty, and waits until the leader adds it. Otherwise `members` is the
+     * first configuration, and must be the same everywhere. */
+    bool joins;
+    uint64_t seed_index, seed_term; /* the state at birth is that of a backup; 0: it is empty */
+    bool cross_site;                /* raft/rules/durability.h */
+    struct block *tick_command;     /* encoded mq.Command proposed when sm_due says so; counted */
 };
 
 struct shard_peer_view {
     uint64_t replica;
     node_id node;
     bool voter;
+    bool pending; /* leader only: it does not have the wanted seat for certain */
     bool contact_known;
     uint64_t contact_age_ms; /* since its last answer */
     bool match_known;        /* leader only */
@@ -124,6 +134,7 @@ struct shard_view {
     uint64_t rotten_index; /* entries up to here could not be read back for a peer; 0 = none */
     uint8_t digest[16];    /* at applied_index */
     bool own_term_committed;
+    enum durability_state durability; /* leader only */
     bool protects;          /* it leads and refuses writes: only one site would have them */
     uint64_t time_ms;       /* replicated time now; 0 = not known */
     uint64_t leader_age_ms; /* since this leader was first known here */
@@ -161,6 +172,10 @@ enum status shard_skip(struct shard *s, uint64_t index, uint64_t term);
  * replica leads and is in order, so
  * that a mistake of ours that calls all of them damaged does not take the last one. */
 void shard_repair(struct shard *s);
+/* Takes members and cross_site of o. Our replica must be among the members. */
+void shard_set_wishes(struct shard *s, const struct shard_options *o);
+/* The encoded configuration with which a shard of these members is born. */
+enum status shard_first_configuration(const struct shard_options *o, struct block **out_block);
 void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *out_view);
 bool shard_is_leader(const struct shard *s);
 shard_id shard_get_id(const struct shard *s);

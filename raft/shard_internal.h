@@ -7,6 +7,7 @@
  *   shard_view.c     what others may know of it         shard_lead.c     who should lead
  *   shard_early.c    a leader's process is gone         shard_moves.c    the history of leadership
  *   shard_time.c     replicated time                    shard_skip.c     past a bad entry
+ *   shard_members.c  who is a member, and changes       shard_sites.c    the second site
  *
  * Only files of raft/ include this. */
 #ifndef MQ_RAFT_SHARD_INTERNAL_H
@@ -18,6 +19,7 @@
 #include "raft/message.h"
 #include "raft/rules/candidate.h"
 #include "raft/rules/clocks.h"
+#include "raft/rules/durability.h"
 #include "raft/rules/early.h"
 #include "raft/rules/fitness.h"
 #include "raft/rules/lag.h"
@@ -46,6 +48,10 @@ struct held_frame {
 };
 
 struct shard_peer {
+    uint64_t replica;
+    enum seat seat;        /* in the newest configuration */
+    uint64_t round;        /* leader: the last round of reads that it has confirmed */
+    struct lag_series lag; /* leader */
     bool contact;
     uint64_t contact_ms;
     struct candidate_rest rest;   /* since it lost the lead */
@@ -94,6 +100,7 @@ struct shard_writer {
     uint32_t entries_first, entries_n;
     struct load log_load; /* open and in entries: submitted and not yet applied */
     uint64_t backlog_bytes;
+    struct list applied;  /* their answers wait for a second site */
     struct list finished; /* outcomes to be told in the next turn */
     bool tick_pending;
     uint64_t tick_index;
@@ -128,7 +135,6 @@ struct read_round {
     uint64_t number;
     uint64_t index;
     uint64_t sent_ms;
-    bool acks[MEMBERS_MAX];
     bool running;
 };
 
@@ -185,7 +191,13 @@ struct shard_early {
 struct shard {
     struct host *host;
     struct shard_options o;
-    uint32_t self; /* index of ours in o.members */
+    uint32_t self;         /* index of ours in o.members */
+    uint32_t wishes_n;     /* so many of o.members, from the first on, come from the owner */
+    uint32_t voters_n;     /* of the newest configuration */
+    uint64_t change_index; /* its entry */
+    bool members_stale;    /* the running step has changed it */
+    struct durability durability;
+    uint64_t answered_index; /* leader: nothing above it was acknowledged */
     enum shard_state state;
     char text[160];
     struct engine *engine;
@@ -266,7 +278,6 @@ struct shard {
     } lag_samples[LAG_SAMPLES];
     uint32_t lag_samples_n;
     uint64_t lag_sample_every_ms;
-    struct lag_series lag_series[MEMBERS_MAX]; /* leader: of each member */
     struct shard_moves moves;
     uint64_t writes_total, reads_total, elections_total, installs_total, checkpoints_total,
         dropped_total, early_total;
@@ -314,6 +325,8 @@ void host_job(struct host *h, enum lane lane, struct job *j);
 /* shard.c */
 struct shard *shard_new(struct host *h, const struct shard_options *o);
 void shard_free(struct shard *s);
+/* Ends all requests and all work. The memory stays. */
+void shard_close(struct shard *s);
 enum status shard_begin(struct shard *s, struct error *e);
 void shard_set_state(struct shard *s, enum shard_state state, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -324,15 +337,12 @@ void shard_turn(struct shard *s);
 void shard_tick(struct shard *s, uint64_t now_ms);
 uint64_t shard_deadline_ms(const struct shard *s, uint64_t now_ms);
 void shard_durable(struct shard *s);
-int shard_member_find(const struct shard *s, uint64_t replica); /* -1 */
 /* Sends now, or after the term and vote records before it are durable. Takes the frame. */
 void shard_send(struct shard *s, node_id node, enum channel channel, struct block **frame);
 /* Encodes and sends one message of the engine. */
 void shard_send_message(struct shard *s, const struct engine_message *m);
 bool shard_witness(const struct shard *s);
-bool shard_voter(const struct shard *s, uint32_t member);
 bool shard_keeps_state(const struct shard *s, uint32_t member); /* not its log only */
-uint32_t shard_majority(const struct shard *s);
 bool shard_own_term_committed(const struct shard *s);
 void shard_check_engine(struct shard *s, enum status status, const char *what);
 uint64_t shard_put_state(struct shard *s);
@@ -345,6 +355,23 @@ bool shard_quiet(const struct shard *s); /* no job of ours is running */
 void shard_carry_out(void *arg, const struct engine_update *u);
 void shard_keep_log_state(struct shard *s, const struct log_state *from);
 void shard_keep_configuration(struct shard *s, uint64_t index, struct block *block);
+/* shard_members.c */
+int shard_member_find(const struct shard *s, uint64_t replica); /* -1 */
+bool shard_voter(const struct shard *s, uint32_t member);
+uint32_t shard_majority(const struct shard *s);
+enum seat shard_wish(const struct shard_member *m);
+/* Makes the table of members anew. Their indexes may change. */
+void shard_members_follow(struct shard *s);
+/* We lead, and the newest configuration can no longer be taken back. */
+bool shard_members_settled(const struct shard *s);
+void shard_members_tick(struct shard *s, uint64_t now_ms);
+/* shard_sites.c */
+struct second_site {
+    uint64_t index; /* data voters of two sites have the log up to here */
+    bool awaited;   /* answers wait for that */
+};
+struct second_site shard_second_site(const struct shard *s);
+void shard_sites_tick(struct shard *s, uint64_t now_ms);
 /* shard_send.c */
 void shard_release_held(struct shard *s);
 /* An entry up to and with index can't be read back. The next checkpoint cuts beyond it, and who
@@ -450,6 +477,8 @@ void shard_early_lost(struct shard *s, node_id node, uint64_t round_trip_us);
 void shard_early_granted(struct shard *s, uint64_t now_ms);
 void shard_early_tick(struct shard *s, uint64_t now_ms);
 /* shard_view.c */
+/* Time since the leader first had an entry above match; 0 when there is none. */
+uint64_t shard_lag_ms(const struct shard *s, uint64_t match, uint64_t now_ms);
 void shard_lag_sample(struct shard *s, uint64_t now_ms);
 void shard_lag_forget(struct shard *s); /* another leads */
 /* shard_moves.c */

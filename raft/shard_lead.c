@@ -63,6 +63,14 @@ struct keep_levels shard_keep_levels(const struct shard *s, uint32_t member)
         }
     }
     struct keep_levels levels = keep_levels(voters, n, s->commit);
+    /* A standby that fetches a copy needs the log from there on, or it would never catch up. */
+    for (uint32_t i = 0; i < s->o.members_n; i++) {
+        if (s->peers[i].seat == SEAT_STANDBY) {
+            struct keep_voter standby = keep_voter(s, i, host_now(s->host));
+            standby.data = true;
+            levels.reached = keep_levels(&standby, 1, levels.reached).reached;
+        }
+    }
     if (member < s->o.members_n && shard_keeps_state(s, member)) {
         levels.safe = keep_levels(others, n, s->commit).safe;
     }
@@ -347,14 +355,16 @@ void shard_lead_tick(struct shard *s, uint64_t now_ms)
         return;
     }
     uint32_t rank = s->o.members[s->self].rank;
-    if (!s->host->o.preference || rank == 0 || now_ms < s->led_since_ms + SETTLE_MS ||
-        now_ms < s->quiet_until_ms || now_ms < s->transfer_tried_ms + TRY_AGAIN_MS ||
+    bool drains = s->o.members[s->self].duty != DUTY_FULL;
+    bool prefers = s->host->o.preference && rank > 0 && now_ms >= s->led_since_ms + SETTLE_MS &&
+                   now_ms >= s->quiet_until_ms;
+    if ((!drains && !prefers) || now_ms < s->transfer_tried_ms + TRY_AGAIN_MS ||
         !shard_own_term_committed(s)) {
         return;
     }
-    int to = best_candidate(s, now_ms, rank, FITNESS_GOOD);
+    int to = best_candidate(s, now_ms, rank, drains ? FITNESS_QUIET : FITNESS_GOOD);
     if (to >= 0) {
-        transfer_to(s, (uint32_t)to, now_ms, HANDOVER_PREFERENCE);
+        transfer_to(s, (uint32_t)to, now_ms, drains ? HANDOVER_DRAINED : HANDOVER_PREFERENCE);
     }
 }
 

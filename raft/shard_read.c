@@ -158,7 +158,7 @@ static void check_round(struct shard *s)
 {
     uint32_t acks = 0;
     for (uint32_t i = 0; i < s->o.members_n; i++) {
-        acks += s->reader.round.acks[i] && shard_voter(s, i) ? 1 : 0;
+        acks += s->peers[i].round == s->reader.round.number && shard_voter(s, i) ? 1 : 0;
     }
     bool confirmed = acks >= shard_majority(s) || (shard_rules_off & SHARD_RULE_ROUND) != 0;
     if (s->reader.round.running && confirmed) {
@@ -171,7 +171,7 @@ static void send_round(struct shard *s)
     struct read_round *round = &s->reader.round;
     round->sent_ms = host_now(s->host);
     for (uint32_t i = 0; i < s->o.members_n; i++) {
-        if (!round->acks[i] && shard_voter(s, i)) {
+        if (s->peers[i].round != round->number && shard_voter(s, i)) {
             send_round_frame(s, FRAME_READ_ROUND, i, engine_term(s->engine), round->number);
         }
     }
@@ -187,8 +187,7 @@ static void start_round(struct shard *s)
     r->round.running = true;
     r->round.number++;
     r->round.index = s->commit;
-    memset(r->round.acks, 0, sizeof(r->round.acks));
-    r->round.acks[s->self] = true;
+    s->peers[s->self].round = r->round.number;
     list_splice(&r->in_round, &r->waiting);
     list_splice(&r->remote_in_round, &r->remote_waiting);
     send_round(s);
@@ -264,6 +263,7 @@ void shard_reader_tick(struct shard *s, uint64_t now_ms)
     }
     if (r->round.running && s->role == ENGINE_LEADER && now_ms >= r->round.sent_ms + RESEND_MS) {
         send_round(s);
+        check_round(s); /* there may be fewer voters by now */
     }
     if (r->ask_id != 0 && now_ms >= r->ask_sent_ms + RESEND_MS * 2) {
         r->ask_id = 0; /* lost, or another leads by now: ask again, for all that wait */
@@ -305,7 +305,7 @@ void shard_receive_ack(struct shard *s, const struct frame *f, node_id from)
     int member = sender(s, from, m->from, m->to, m->epoch_number, m->epoch_id);
     if (member >= 0 && shard_is_leader(s) && m->term == engine_term(s->engine) &&
         s->reader.round.running && m->round == s->reader.round.number) {
-        s->reader.round.acks[member] = true;
+        s->peers[member].round = m->round;
         s->peers[member].contact = true;
         s->peers[member].contact_ms = host_now(s->host);
         check_round(s);

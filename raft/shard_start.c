@@ -36,13 +36,8 @@ static void work_open(struct job *j)
 
 static void born(struct shard *s)
 {
-    struct engine_configuration c = {.n = s->o.members_n};
-    for (uint32_t i = 0; i < s->o.members_n; i++) {
-        c.members[i] = (struct engine_member){s->o.members[i].replica, s->o.members[i].node,
-                                              shard_voter(s, i) ? MEMBER_VOTER : MEMBER_SPARE};
-    }
     struct log_new_entry first = {.term = 1, .type = ENTRY_CHANGE};
-    if (engine_configuration_encode(&c, &first.payload) != OK) {
+    if (shard_first_configuration(&s->o, &first.payload) != OK) {
         host_fail(s->host, STATUS_NO_MEMORY, "MQ-MEMORY", "out of memory while founding a shard");
         return;
     }
@@ -51,9 +46,16 @@ static void born(struct shard *s)
                               .replica = s->o.replica,
                               .term = 1,
                               .environment = s->open_environment};
+    if (s->o.seed_index != 0) {
+        state.term = state.snapshot_term = s->o.seed_term;
+        state.snapshot_index = state.configuration_index = s->o.seed_index;
+        state.configuration = first.payload;
+    }
     shard_keep_log_state(s, &state);
-    shard_put_state(s);
-    s->founding_sequence = log_append(s->host->log, s->o.shard, 1, &first, 1);
+    s->founding_sequence = shard_put_state(s);
+    if (!s->o.joins && s->o.seed_index == 0) {
+        s->founding_sequence = log_append(s->host->log, s->o.shard, 1, &first, 1);
+    }
     block_unref(first.payload);
     s->dirty = true;
     log_info("event=shard.founded shard=%u name=%s replica=%016llx", s->o.shard, s->o.name,
@@ -194,12 +196,12 @@ static const char *why_refused(const struct shard *s, const struct log_state *st
         return "this replica was removed from the shard; it is never started again";
     }
     if (!epoch_equal(&st->epoch, &s->o.epoch)) {
-        return "the log holds this shard in another epoch; this replica needs member replace (a "
-               "later release)";
+        return "the log holds this shard in another epoch; this replica needs clusterctl member "
+               "replace";
     }
     if (st->replica != s->o.replica) {
-        return "the log holds this shard under another replica id; this replica needs member "
-               "replace (a later release)";
+        return "the log holds this shard under another replica id; this replica needs clusterctl "
+               "member replace";
     }
     return NULL;
 }
@@ -220,7 +222,7 @@ static enum status begin_known(struct shard *s, const struct log_state *st)
         shard_set_state(s, SHARD_AMNESIA,
                         "acknowledged entries of this replica are lost; it never votes again under "
                         "this id and needs "
-                        "member replace (a later release)");
+                        "clusterctl member replace");
         return OK;
     }
     if (shard_witness(s)) {
@@ -240,8 +242,7 @@ enum status shard_begin(struct shard *s, struct error *e)
     if (!s->o.found) {
         return error_set(e, STATUS_NOT_FOUND,
                          "shard %s was never on this node and may not be founded here; add this "
-                         "node with member replace "
-                         "(a later release)",
+                         "node with clusterctl member replace",
                          s->o.name);
     }
     if (log_ever_damaged(s->host->log)) {
@@ -329,8 +330,7 @@ void shard_start_engine(struct shard *s)
     uint64_t last = log_last_index(l, s->o.shard);
     const char *hole = log_hole(s, first, last);
     if (hole != NULL) {
-        shard_set_state(s, SHARD_REFUSED, "%s: this replica needs member replace (a later release)",
-                        hole);
+        shard_set_state(s, SHARD_REFUSED, "%s: this replica needs clusterctl member replace", hole);
         return;
     }
     const struct log_entry *newest = log_entry_find(l, s->o.shard, last);
@@ -347,15 +347,15 @@ void shard_start_engine(struct shard *s)
     if (status == STATUS_CORRUPT) {
         engine_free(s->engine);
         s->engine = NULL;
-        shard_set_state(
-            s, SHARD_REFUSED,
-            "the log makes no sense: this replica needs member replace (a later release)");
+        shard_set_state(s, SHARD_REFUSED,
+                        "the log makes no sense: this replica needs clusterctl member replace");
         return;
     }
     if (status != OK) {
         shard_check_engine(s, status, "start");
         return;
     }
+    shard_members_follow(s);
     if (s->installed_index != 0 && s->installed_index == s->log_state.snapshot_index) {
         s->announce_until_ms = host_now(s->host) + ANNOUNCE_MS;
     }

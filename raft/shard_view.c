@@ -33,12 +33,11 @@ void shard_lag_forget(struct shard *s)
 {
     s->lag_samples_n = 0;
     for (uint32_t i = 0; i < s->o.members_n; i++) {
-        lag_series_clear(&s->lag_series[i]);
+        lag_series_clear(&s->peers[i].lag);
     }
 }
 
-/* Time since the leader first had an entry above match; 0 when there is none. */
-static uint64_t lag_ms(const struct shard *s, uint64_t match, uint64_t now_ms)
+uint64_t shard_lag_ms(const struct shard *s, uint64_t match, uint64_t now_ms)
 {
     if (match >= engine_last_index(s->engine) || s->lag_samples_n == 0) {
         return 0;
@@ -65,7 +64,7 @@ void shard_lag_sample(struct shard *s, uint64_t now_ms)
     for (uint32_t i = 0; i < s->o.members_n; i++) {
         if (i != s->self) {
             uint64_t match = engine_match(s->engine, s->o.members[i].replica);
-            lag_series_add(&s->lag_series[i], now_ms, lag_ms(s, match, now_ms));
+            lag_series_add(&s->peers[i].lag, now_ms, shard_lag_ms(s, match, now_ms));
         }
     }
 }
@@ -85,13 +84,22 @@ static void view_peer(const struct shard *s, uint32_t i, uint64_t now_ms,
     if (!shard_is_leader(s)) {
         return;
     }
+    out->pending = s->peers[i].seat != shard_wish(m) || !shard_members_settled(s);
     out->match_known = true;
     out->match_index = i == s->self ? s->stored : engine_match(s->engine, m->replica);
     uint64_t last = engine_last_index(s->engine);
     out->lag_entries = last > out->match_index ? last - out->match_index : 0;
     out->lag_bytes = log_bytes_after(s->host->log, s->o.shard, out->match_index);
-    out->lag_ms = i == s->self ? 0 : lag_ms(s, out->match_index, now_ms);
-    out->lag_slope_known = lag_series_slope(&s->lag_series[i], now_ms, &out->lag_slope_us);
+    out->lag_ms = i == s->self ? 0 : shard_lag_ms(s, out->match_index, now_ms);
+    out->lag_slope_known = lag_series_slope(&s->peers[i].lag, now_ms, &out->lag_slope_us);
+}
+
+static enum durability_state durability_of(const struct shard *s)
+{
+    struct second_site second = shard_second_site(s);
+    return second.awaited && second.index >= s->answered_index ? DURABILITY_CROSS_SITE
+           : s->o.cross_site && s->durability.fallen           ? DURABILITY_FALLEN
+                                                               : DURABILITY_MAJORITY;
 }
 
 void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *out_view)
@@ -144,6 +152,7 @@ void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *o
     int leader = shard_member_find(s, s->leader);
     v->leader_node = leader >= 0 ? s->o.members[leader].node : 0;
     v->own_term_committed = shard_own_term_committed(s);
+    v->durability = durability_of(s);
     v->protects = shard_protects(s);
     v->quiet_ms = s->host->o.preference ? shard_rests_ms(s, now_ms) : UINT64_MAX;
     shard_moves_view(s, now_ms, v);

@@ -22,6 +22,7 @@ void shard_writer_init(struct shard *s)
     batch_builder_init(&w->builder);
     list_init(&w->open);
     list_init(&w->backlog);
+    list_init(&w->applied);
     list_init(&w->finished);
     fair_init(&w->turns);
     w->entries = calloc(PENDING_ENTRIES_MAX, sizeof(*w->entries));
@@ -45,6 +46,25 @@ static void finish(struct shard *s, struct shard_submit *r, enum submit_outcome 
     list_remove(&r->link);
     list_push_back(&s->writer.finished, &r->link);
     s->dirty = true;
+}
+
+/* Each answer of apply passes here, also that to a command which a session has repeated. */
+static void answer_applied(struct shard *s)
+{
+    struct list *applied = &s->writer.applied;
+    if (list_empty(applied)) {
+        return;
+    }
+    struct second_site second = shard_second_site(s);
+    while (!list_empty(applied)) {
+        struct shard_submit *r = container_of(applied->next, struct shard_submit, link);
+        r->cross_site = r->index <= second.index;
+        if (second.awaited && !r->cross_site) {
+            return;
+        }
+        s->answered_index = r->index > s->answered_index ? r->index : s->answered_index;
+        finish(s, r, SUBMIT_APPLIED, r->status);
+    }
 }
 
 /* A client may have as many bytes waiting as are still free. So no client can take all the room. */
@@ -383,7 +403,10 @@ void shard_writer_results(struct shard *s, const struct sm_results *results, uin
         r->term = term;
         r->result = result->payload;
         s->writes_total++;
-        finish(s, r, SUBMIT_APPLIED, result->status);
+        r->status = result->status;
+        list_remove(&r->link);
+        list_push_back(&w->applied, &r->link);
+        s->dirty = true;
     }
     while (w->entries_n > 0 && pending_at(w, 0)->index <= applied) {
         struct pending_entry *p = pending_at(w, 0);
@@ -400,6 +423,7 @@ void shard_writer_complete(struct shard *s)
 {
     struct list done;
     list_init(&done);
+    answer_applied(s);
     list_splice(&done, &s->writer.finished);
     for (struct list *n = list_pop(&done); n != NULL; n = list_pop(&done)) {
         struct shard_submit *r = container_of(n, struct shard_submit, link);
@@ -413,6 +437,7 @@ void shard_submit(struct shard *s, struct shard_submit *r)
     r->index = 0;
     r->term = 0;
     r->result = NULL;
+    r->cross_site = false;
     r->entry_index = 0;
     r->kept = NULL;
     r->link = (struct list){NULL, NULL};

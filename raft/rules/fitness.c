@@ -12,7 +12,8 @@ const char *handover_text(enum handover why)
                                                       "it was stopping",
                                                       "it is a witness",
                                                       "the preferred site takes it back",
-                                                      "a switchover was asked for"};
+                                                      "a switchover was asked for",
+                                                      "it is drained, suspended or leaving"};
     return why < HANDOVER_COUNT ? texts[why] : "it is hindered";
 }
 

@@ -22,6 +22,7 @@ enum handover {
     HANDOVER_WITNESS,    /* it keeps no state */
     HANDOVER_PREFERENCE, /* another site is preferred */
     HANDOVER_ASKED,      /* by an operator */
+    HANDOVER_DRAINED,    /* or suspended, or being removed */
     HANDOVER_COUNT
 };
 

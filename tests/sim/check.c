@@ -139,7 +139,6 @@ static void check_view(struct sim_node *n, struct shard *s, const struct shard_v
 {
     struct sim_machine *m = &n->machines[v->shard];
     struct world *w = n->world;
-    (void)s;
     uint32_t bit = 1u << v->shard;
     n->lost &= v->installs_total > m->installs_seen ? ~bit : ~0u;
     w->stats.installs += v->installs_total - m->installs_seen;
@@ -169,6 +168,7 @@ static void check_view(struct sim_node *n, struct shard *s, const struct shard_v
     m->applied_seen = v->applied_index;
     if (v->role == ENGINE_LEADER) {
         check_leader(n, v);
+        members_check_leader(n, s);
         clocks_check_leader(n, v);
     }
 }

@@ -157,7 +157,7 @@ static enum status open_host(struct sim_node *n, struct error *e)
     return host_open(&o, &n->host, e);
 }
 
-static enum status add_shard(struct sim_node *n, uint32_t i, struct error *e)
+struct shard_options node_shard_options(const struct sim_node *n, uint32_t i)
 {
     const struct sim_shard_info *info = &n->world->shards[i];
     struct shard_options o = {.shard = info->id,
@@ -165,9 +165,18 @@ static enum status add_shard(struct sim_node *n, uint32_t i, struct error *e)
                               .replica = info->members[node_index(n)].replica,
                               .members_n = info->members_n,
                               .found = true,
+                              .joins = info->changed,
+                              .cross_site = n->world->o.members,
                               .tick_command = n->world->tick_command};
     snprintf(o.name, sizeof(o.name), "%s", info->name);
     memcpy(o.members, info->members, sizeof(info->members));
+    return o;
+}
+
+static enum status add_shard(struct sim_node *n, uint32_t i, struct error *e)
+{
+    const struct sim_shard_info *info = &n->world->shards[i];
+    struct shard_options o = node_shard_options(n, i);
     if (n->role == ROLE_DATA || info->id == SHARD_DIRECTORY) {
         enum status s = machine_init(&n->machines[i], n, info);
         if (s != OK) {
@@ -270,6 +279,17 @@ void node_crash(struct sim_node *n, enum crash_kind kind)
     n->paused_until_us = 0;
     n->injected = false;
     n->kill_power = 0;
+}
+
+void node_wipe(struct sim_node *n)
+{
+    if (n->up) {
+        node_crash(n, CRASH_KILL);
+    }
+    crash_fs_free(n->fs);
+    must(crash_fs_new(n->directory, random_u64(&n->world->random), &n->fs) == OK);
+    n->full = false;
+    n->lost = 0;
 }
 
 static void on_stopped(void *arg)

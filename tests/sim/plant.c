@@ -14,6 +14,9 @@ const struct plant plants[] = {
     {"own-clock-alone", "a node takes its own clock for that of all others"},
     {"belief-is-a-vote", "who is believed gone counts as having granted its vote"},
     {"witness-cuts-early", "a witness keeps nothing for a site that is behind"},
+    {"two-changes-at-once", "a leader changes the members before its last change is committed"},
+    {"voter-not-caught-up", "a standby gets its vote before it has the log"},
+    {"majorities-do-not-meet", "one change takes the votes of several members"},
 };
 const unsigned plants_n = sizeof(plants) / sizeof(plants[0]);
 

@@ -8,6 +8,7 @@
  * Nodes take each other's processes for gone, rightly and wrongly, in every other world; --false-beliefs: in each; --no-beliefs: in none.
  * Clocks of a minority are wrong in every other world; --clocks: in each.
  * --sites: two data sites and a witness; one site falls behind, and one is destroyed for good.
+ * --members: nodes are replaced, suspended, removed and added all the time.
  * --sealed: the commands of mail shards are encrypted in the log, as in a real cluster.
  * Each seed of the last two is a process of its own: a crash of it is a violation like any other. Exit code 1 for a violation
  * (with --plant and --plants: for none). */
@@ -107,6 +108,10 @@ static void print_stats(const struct world_stats *s)
     if (s->gap_ms > 0) {
         printf("longest time without an acknowledged write %llu ms\n",
                (unsigned long long)s->gap_ms);
+    }
+    if (s->changes > 0) {
+        printf("changes of members %llu, disks replaced %llu\n", (unsigned long long)s->changes,
+               (unsigned long long)s->replaced);
     }
     if (s->sites_lost > 0) {
         printf("sites destroyed %llu, writes refused for want of room %llu\n",
@@ -285,6 +290,7 @@ static int usage(void)
         "  --false-beliefs, --no-beliefs: in every world, in none; else in every other one\n"
         "  --clocks: a minority is wrong in every world; else in every other one\n"
         "  --sites: one data site falls behind, and a site is destroyed\n"
+        "  --members: nodes are replaced, suspended, removed and added all the time\n"
         "  --sealed: the commands of mail shards are encrypted in the log\n");
     for (unsigned i = 0; i < plants_n; i++) {
         fprintf(stderr, "  --plant %-22s %s\n", plants[i].name, plants[i].text);
@@ -294,23 +300,13 @@ static int usage(void)
 
 static bool parse(int argc, char **argv, struct arguments *a)
 {
-    static const struct option options[] = {{"seed", 1, NULL, 's'},
-                                            {"seconds", 1, NULL, 'S'},
-                                            {"nodes", 1, NULL, 'n'},
-                                            {"plant", 1, NULL, 'p'},
-                                            {"verbose", 0, NULL, 'v'},
-                                            {"minutes", 1, NULL, 'm'},
-                                            {"jobs", 1, NULL, 'j'},
-                                            {"from", 1, NULL, 'f'},
-                                            {"plants", 0, NULL, 'P'},
-                                            {"count", 1, NULL, 'c'},
-                                            {"false-beliefs", 0, NULL, 'B'},
-                                            {"no-beliefs", 0, NULL, 'N'},
-                                            {"clocks", 0, NULL, 'C'},
-                                            {"hang", 0, NULL, 'h'},
-                                            {"sites", 0, NULL, 'L'},
-                                            {"sealed", 0, NULL, 'E'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"seed", 1, NULL, 's'},    {"seconds", 1, NULL, 'S'},       {"nodes", 1, NULL, 'n'},
+        {"plant", 1, NULL, 'p'},   {"verbose", 0, NULL, 'v'},       {"minutes", 1, NULL, 'm'},
+        {"jobs", 1, NULL, 'j'},    {"from", 1, NULL, 'f'},          {"plants", 0, NULL, 'P'},
+        {"count", 1, NULL, 'c'},   {"false-beliefs", 0, NULL, 'B'}, {"no-beliefs", 0, NULL, 'N'},
+        {"clocks", 0, NULL, 'C'},  {"hang", 0, NULL, 'h'},          {"sites", 0, NULL, 'L'},
+        {"members", 0, NULL, 'M'}, {"sealed", 0, NULL, 'E'},        {NULL, 0, NULL, 0}};
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (c) {
             case 's':
@@ -352,6 +348,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 break;
             case 'L':
                 a->world.sites = true;
+                break;
+            case 'M':
+                a->world.members = true;
                 break;
             case 'E':
                 a->world.sealed = true;

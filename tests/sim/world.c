@@ -216,7 +216,7 @@ static void make_shards(struct world *w)
     static const char *const sites5[] = {"beijing", "beijing", "shanghai", "shanghai", "witness"};
     static const char *const sites3[] = {"beijing", "shanghai", "singapore"};
     must(w->nodes_n <= SIM_NODES_MAX);
-    w->shards_n = w->nodes_n == 3 ? 2 : 3;
+    w->shards_n = w->nodes_n == 3 || w->o.members ? 2 : 3;
     for (uint32_t i = 0; i < w->shards_n; i++) {
         struct sim_shard_info *info = &w->shards[i];
         info->id = i;
@@ -228,7 +228,8 @@ static void make_shards(struct world *w)
             struct shard_member *member = &info->members[m];
             member->replica = random_u64(&w->random) | 1;
             member->node = m + 1;
-            bool witness = m == w->nodes_n - 1 && (w->nodes_n == 5 || w->o.sites);
+            bool witness = m == w->nodes_n - 1 &&
+                           (w->nodes_n == 5 || w->o.sites || (w->o.members && w->o.seed % 4 == 1));
             member->role = witness ? ROLE_WITNESS : ROLE_DATA;
             snprintf(member->site, sizeof(member->site), "%s",
                      w->nodes_n == 5 ? sites5[m] : sites3[m]);
@@ -254,6 +255,7 @@ static void world_init(struct world *w, const struct world_options *o)
     memset(w, 0, sizeof(*w));
     w->o = *o;
     w->o.sites = o->sites || planted(w, "witness-cuts-early");
+    w->o.members = o->members || members_planted(w);
     w->protects = w->o.sites && w->o.plant == NULL && o->seed % 2 == 1;
     w->nodes_n = o->nodes;
     w->trace = XXH3_createState();
@@ -281,6 +283,9 @@ static void world_init(struct world *w, const struct world_options *o)
         faults_init(w);
         if (w->o.sites) {
             sites_init(w);
+        }
+        if (w->o.members) {
+            members_init(w);
         }
         beliefs_init(w);
         clocks_init(w);
@@ -323,6 +328,7 @@ static void heal(struct world *w)
     world_note(w, "sim: healing");
     faults_heal(w);
     sites_heal(w);
+    members_heal(w);
     uint64_t end_us = w->now_us + HEAL_MS * 1000ull, look_us = w->now_us;
     bool quiet = false;
     while (!w->stop && step(w, end_us)) {
@@ -334,7 +340,7 @@ static void heal(struct world *w)
             quiet = true;
             clients_stop(w);
         }
-        if (quiet && check_converged(w, why, sizeof(why))) {
+        if (quiet && check_converged(w, why, sizeof(why)) && members_settled(w)) {
             return;
         }
     }

@@ -6,7 +6,7 @@
  * check.c    what must always hold              fault.c    what goes wrong, and when
  * plant.c    faults of ours, to be found        belief.c   who takes whose process for gone
  * clocks.c   wrong clocks, and replicated time  site.c     a site burns, another is behind
- * hang.c     one thread stops for ever
+ * hang.c     one thread stops for ever          members.c  members change
  *
  * Everything happens in an event; events of one time run in the order in which they were made. Nothing else is asked: no
  * clock, no address, no thread. The trace hash covers every event and every frame, so two runs of a seed can be compared. */
@@ -73,6 +73,13 @@ struct sim_shard_info {
     struct shard_member members[SIM_NODES_MAX];
     uint32_t members_n;
     char user[24];
+    bool changed; /* its members: a new replica joins */
+};
+
+/* The configuration of a leader, as it was seen last. */
+struct sim_members {
+    uint64_t term, index;
+    struct engine_configuration configuration;
 };
 
 /* The state machine of one shard on one node, watched. */
@@ -88,6 +95,7 @@ struct sim_machine {
         uint64_t term, time_ms, at_ms; /* replicated time, as this leader last knew it */
     } led;
     bool watched;
+    struct sim_members members;
 };
 
 struct sim_node {
@@ -164,10 +172,11 @@ struct world_options {
     bool verbose;
     const char *plant; /* NULL = none */
     enum sim_beliefs beliefs;
-    bool clocks; /* some are wrong in every world; else in every other one */
-    bool sealed; /* proto/seal.h */
-    bool hang;   /* one thread stops for ever, and nothing else goes wrong (hang.c) */
-    bool sites;  /* two data sites and a witness: one falls behind, and one is destroyed */
+    bool clocks;  /* some are wrong in every world; else in every other one */
+    bool sealed;  /* proto/seal.h */
+    bool hang;    /* one thread stops for ever, and nothing else goes wrong (hang.c) */
+    bool sites;   /* two data sites and a witness: one falls behind, and one is destroyed */
+    bool members; /* members.c; a smaller world, so that many more seeds run */
 };
 
 struct world_stats {
@@ -176,6 +185,7 @@ struct world_stats {
     uint64_t sectors_lost, clean_stops, sync_failures, repairs, virtual_ms, worlds, violations,
         malformed;
     uint64_t clock_steps;
+    uint64_t changes, replaced;
     uint64_t reads_full; /* on nodes with a full disk: they go on */
     uint64_t beliefs, false_beliefs, early_rounds;
     uint64_t
@@ -195,6 +205,7 @@ struct world {
     XXH3_state_t *trace;
     bool stop;
     bool healing;
+    unsigned orders_under_way; /* to nodes, about their members */
     bool protects; /* with `sites`, odd seeds: writes that one site alone would have are refused */
     char root[120];
     struct sim_shard_info shards[SIM_SHARDS_MAX];
@@ -250,6 +261,8 @@ void node_init(struct world *w, uint32_t index);
 void node_deinit(struct sim_node *n);
 void node_start(struct sim_node *n);
 void node_crash(struct sim_node *n, enum crash_kind kind);
+void node_wipe(struct sim_node *n); /* it is down, with an empty disk */
+struct shard_options node_shard_options(const struct sim_node *n, uint32_t shard);
 void node_stop(struct sim_node *n); /* clean, ends in a crash that loses nothing */
 void node_restart_in(struct sim_node *n, uint64_t delay_us);
 void node_turn(struct sim_node *n);   /* plans one */
@@ -308,6 +321,13 @@ void hang_acked(struct world *w, uint32_t shard);
 /* site.c: after the faults */
 void sites_init(struct world *w);
 void sites_heal(struct world *w);
+
+/* members.c: after the faults */
+void members_init(struct world *w);
+void members_heal(struct world *w);
+bool members_planted(const struct world *w);
+bool members_settled(struct world *w); /* all replicas have the seats that the operator wants */
+void members_check_leader(struct sim_node *n, const struct shard *s);
 
 /* belief.c */
 void beliefs_init(struct world *w);

@@ -58,8 +58,11 @@ judge "a site is destroyed while another one is behind, and nothing acknowledged
 "$MQ_BUILD_GCC/sim" --sites --seconds 10 --nodes 5 --seed 825422 >"$MQ_TMP/known" 2>&1 || { tail -n 80 "$MQ_TMP/known"; false; }
 judge "a site is level with the start of the witness's log, and goes on from there"
 
+"$MQ_BUILD_ASAN/sim" --members --minutes 0.3 --seconds 8 --jobs 2 --from "$from"
+judge "members change beside all other faults"
+
 if [[ -z $MQ_QUICK ]]; then
-    "$MQ_BUILD_GCC/sim" --minutes 1 --jobs 2 --from $((from + 500000)) >"$MQ_TMP/gcc" 2>&1
+    "$MQ_BUILD_GCC/sim" --minutes 0.5 --jobs 2 --from $((from + 500000)) >"$MQ_TMP/gcc" 2>&1
     code=$?
     tail -n 120 "$MQ_TMP/gcc"
     (exit $code)

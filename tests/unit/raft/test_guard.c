@@ -647,9 +647,40 @@ static void guards_off_by_environment(void)
     }
 }
 
+static void note_grant(void *granted, const struct engine_update *u)
+{
+    *(bool *)granted = u->messages_n == 1 && u->messages[0].vote_result.granted;
+}
+
+static void a_standby_votes_when_it_is_asked(void)
+{
+    struct engine_configuration c = {{{1, 1, MEMBER_STANDBY}, {2, 2, MEMBER_VOTER}}, 2};
+    struct engine_entry first = {.term = 1, .type = ENTRY_CHANGE};
+    struct engine_start start = {.term = 1, .start_index = 1, .entries = &first, .entries_n = 1};
+    struct engine_message ask = {.kind = MESSAGE_VOTE,
+                                 .from = 2,
+                                 .to = 1,
+                                 .term = 2,
+                                 .version = 2,
+                                 .vote = {.candidate = 2, .last_index = 2, .last_term = 1}};
+    struct engine *e;
+    bool granted = false;
+
+    CHECK_OK(engine_new(&(struct engine_options){1, 500, 50, 8, 7, note_grant, &granted}, &e));
+    CHECK_OK(engine_configuration_encode(&c, &first.payload));
+    CHECK_OK(engine_start(e, 1000, &start));
+    CHECK_OK(engine_receive(e, 1001, &ask));
+    CHECK(granted);
+    engine_get_configuration(e, &c);
+    CHECK_EQ(c.members[0].role, MEMBER_STANDBY);
+    engine_free(e);
+    block_unref(first.payload);
+}
+
 CHECK_MAIN
 {
     guards_off_by_environment();
+    RUN(a_standby_votes_when_it_is_asked);
     RUN(PREV0_an_old_append_from_index_1_does_not_destroy_a_compacted_log);
     RUN(PREV0_a_follower_that_compacted_beyond_its_leaders_match_is_not_starved);
     RUN(PREVOTE_the_node_with_the_best_log_and_a_low_term_is_elected);

@@ -58,6 +58,42 @@ static void write_until_the_log_was_cut(int n)
     run(1000);
 }
 
+/* Returns how long the answer took. */
+static uint64_t write_one(struct shard *s, bool cross_site)
+{
+    static const uint8_t command[8];
+    struct shard_submit r = {
+        .command = {command, sizeof(command)}, .deadline_ms = UINT64_MAX, .done = on_submit};
+    uint64_t began_ms = now_ms;
+    answered = 0;
+    shard_submit(s, &r);
+    while (answered == 0 && now_ms < began_ms + 10000) {
+        step();
+    }
+    CHECK_EQ(r.outcome, SUBMIT_APPLIED);
+    CHECK_EQ(r.cross_site, cross_site);
+    return now_ms - began_ms;
+}
+
+static void an_answer_waits_for_the_second_site_and_says_what_it_got(void)
+{
+    uint32_t first = begin_with_witness();
+    struct shard *s = host_find_shard(nodes[first].host, SHARD);
+    struct shard_options o = *shard_get_options(s);
+    o.cross_site = true;
+    o.members[0].site[0] = 'b';
+    shard_set_wishes(s, &o);
+    CHECK(write_one(s, true) < 100);
+    starved = WITNESS - first;
+    CHECK(write_one(s, false) >= 3000);
+    CHECK(write_one(s, false) < 100);
+    CHECK_EQ(view_of(first).durability, DURABILITY_FALLEN);
+    starved = 0;
+    run(15000);
+    CHECK_EQ(view_of(first).durability, DURABILITY_CROSS_SITE);
+    end_with_witness();
+}
+
 static void a_site_is_lost_while_the_other_one_is_away(void)
 {
     uint32_t lost = begin_with_witness(), survivor = WITNESS - lost;
@@ -216,6 +252,7 @@ static void a_witness_at_its_limit_cuts_nothing_if_writes_are_to_be_refused_inst
 
 CHECK_MAIN
 {
+    RUN(an_answer_waits_for_the_second_site_and_says_what_it_got);
     RUN(a_site_is_lost_while_the_other_one_is_away);
     RUN(a_site_is_lost_while_the_other_one_gets_no_entries);
     RUN(a_site_is_lost_while_the_other_one_installs_its_copy);

@@ -1,0 +1,75 @@
+#include "raft/rules/membership.h"
+
+#include <string.h>
+
+struct tally {
+    unsigned voters, matching, wanted;
+};
+
+static struct tally tally_of(const struct membership_replica *r, unsigned n)
+{
+    struct tally t = {0};
+    for (unsigned i = 0; i < n; i++) {
+        t.voters += r[i].seat == SEAT_VOTER;
+        t.matching += r[i].seat == SEAT_VOTER && r[i].pace >= PACE_MATCHES;
+        t.wanted += r[i].wish == SEAT_VOTER;
+    }
+    return t;
+}
+
+/* True when other voters stay in its site, and all of them lack entries that it has. */
+static bool site_needs(const struct membership_replica *r, unsigned n, unsigned leaver)
+{
+    bool others = false;
+    for (unsigned i = 0; i < n; i++) {
+        if (r[i].seat == SEAT_VOTER && r[i].wish == SEAT_VOTER &&
+            strcmp(r[i].site, r[leaver].site) == 0) {
+            if (r[i].pace == PACE_CAUGHT_UP) {
+                return false;
+            }
+            others = true;
+        }
+    }
+    return others;
+}
+
+/* A silent voter only raises the quorum, so it need not wait for its successor. */
+static bool may_lose_vote(const struct membership_replica *r, unsigned n, unsigned i,
+                          const struct tally *t)
+{
+    unsigned voters = t->voters - 1, matching = t->matching - (r[i].pace >= PACE_MATCHES);
+    if (r[i].leads || matching <= voters / 2) {
+        return false;
+    }
+    return r[i].pace == PACE_SILENT ? voters >= t->wanted || voters >= MEMBERSHIP_VOTERS_MIN
+                                    : voters >= t->wanted && !site_needs(r, n, i);
+}
+
+/* A voter never becomes a standby in one step. It might be the only one that has this entry. Then
+ * it could neither be elected nor vote for another. */
+static enum seat next_seat(const struct membership_replica *r, unsigned n, unsigned i,
+                           const struct tally *t)
+{
+    if (r[i].seat == SEAT_VOTER) {
+        return r[i].wish != SEAT_VOTER && may_lose_vote(r, n, i, t) ? SEAT_NONE : SEAT_VOTER;
+    }
+    bool ready = r[i].seat == SEAT_STANDBY && r[i].pace == PACE_CAUGHT_UP;
+    return r[i].wish == SEAT_VOTER && !ready ? SEAT_STANDBY : r[i].wish;
+}
+
+int membership_plan(const struct membership_replica *replicas, unsigned n, enum seat *out_seat)
+{
+    struct tally t = tally_of(replicas, n);
+    int best = -1;
+    for (unsigned i = 0; i < n && t.matching > t.voters / 2; i++) {
+        enum seat next = next_seat(replicas, n, i, &t);
+        /* Replicas go before others come, and silent ones go first. */
+        if (next != replicas[i].seat &&
+            (best < 0 || next < *out_seat ||
+             (next == *out_seat && replicas[i].pace < replicas[best].pace))) {
+            best = (int)i;
+            *out_seat = next;
+        }
+    }
+    return best;
+}
