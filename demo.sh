@@ -119,7 +119,8 @@ postfix_closed_port || fail 'no free port'
 cluster_ctl config set users.shard '*@beijing.test=mail-beijing *@shanghai.test=mail-shanghai *=home' --confirm users.shard \
     --reason 'both sites have mail of some users' >/dev/null || fail 'the rules for users'
 for site in beijing shanghai; do
-    DOVECOT_HINTS=127.0.0.1:${HINT_PORT[$site]} dovecot_start "$D/$site" >/dev/null || fail "Dovecot of $site does not start"
+    # Seven servers share one disk here, so Dovecot does not wait for it.
+    DOVECOT_LINES='mail_fsync = never' DOVECOT_HINTS=127.0.0.1:${HINT_PORT[$site]} dovecot_start "$D/$site" >/dev/null || fail "Dovecot of $site does not start"
     for user in ${USERS[beijing]} ${USERS[shanghai]}; do dovecot_user "$D/$site" "$user"; done
     postfix_start "$D/$site/postfix" || fail "Postfix of $site does not start"
     postfix_route "$D/$site/postfix" "$site.test" "lmtp:inet:127.0.0.1:$DOVECOT_LMTP_PORT"
@@ -433,7 +434,7 @@ cluster_ctl --node sh1 home set --store beijing --to shanghai --old-host-is-off 
 until_says() { # SECONDS JQ COMMAND...: waits for an answer of clusterctl
     local end=$((SECONDS + $1)) filter=$2
     shift 2
-    until json --node sh1 "$@" | jq -e "$filter" >/dev/null; do
+    until { json --node sh1 "$@" || true; } | jq -e "$filter" >/dev/null; do
         [[ $SECONDS -lt $end ]] || return 1
         sleep 0.5
     done
@@ -454,6 +455,18 @@ MISSING=$(awk 'NR == FNR { home[$1 " " $2]; next } /@beijing.test/ && !(($1 " " 
 [[ $MISSING -eq 0 ]] || fail "$MISSING messages of the returned store are not in shanghai"
 row 'messages that came home from the burnt store' "$FIRE_LOST, so none is lost"
 
+say "Beijing's nodes come back with empty disks. One command replaces each"
+for node in bj1 bj2; do
+    mv "$D/burnt/nodes/$node" "$CLUSTER_DIR" && rm -r "$CLUSTER_DIR/$node/data" && cluster_start $node || fail "$node does not start"
+done
+for node in bj1 bj2; do
+    until_says 30 "any(.messages[]; .id == \"DISK_EMPTY\" and .object == \"$node\")" status || fail "status does not name $node"
+    note "clusterctl member replace $node --confirm $node --reason 'empty disk'"
+    cluster_ctl -q --timeout 2m member replace $node --confirm $node --reason 'empty disk' | sed -n '1s/^/  /p' || fail "$node is not replaced"
+done
+until_says 60 'all(.data.shards[]; .voters_up == 5)' shards && cluster_ctl verify >/dev/null || fail 'the cluster is not whole again'
+row 'nodes replaced after the fire' '2; all 5 vote again, with equal records'
+
 say 'What you saw'
 printf '  %s\n' "${TABLE[@]}"
 printf '\n%sdone in %d s%s\n' "$DIM" $((SECONDS - START)) "$PLAIN"
@@ -463,7 +476,7 @@ if [[ -n $KEEP ]]; then
     note 'clusterctl status; clusterctl lag; clusterctl mailbox list u01@beijing.test; clusterctl verify --deep'
     note "clusterctl report lost-site beijing; clusterctl queue list mail-beijing"
     note "doveadm -c $D/shanghai/dovecot.conf flags add -u u01@shanghai.test '\\Answered' mailbox INBOX 1; clusterctl --node sh2 --local mailbox show u01@shanghai.test INBOX --messages"
-    note "one node more, and no majority is left: kill -STOP \$(cat $CLUSTER_DIR/sh2/pid); sleep 5; clusterctl status; kill -CONT \$(cat $CLUSTER_DIR/sh2/pid)"
+    note "a node that hangs: kill -STOP \$(cat $CLUSTER_DIR/sh2/pid); sleep 5; clusterctl status; kill -CONT \$(cat $CLUSTER_DIR/sh2/pid)"
     write_end "$D/end" || fail "$D/end"
     note "to end it: $D/end"
 fi

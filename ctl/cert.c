@@ -16,8 +16,7 @@
 
 #include "base/sentence.h"
 
-#define PATH_BYTES  4096
-#define BACKDATED_S 300
+#define PATH_BYTES 4096
 
 static enum status library_error(struct error *e, const char *what)
 {
@@ -189,8 +188,9 @@ enum status cert_ca_new(const char *dir, const char *cluster_name, struct error 
     }
     snprintf(common_name, sizeof(common_name), "%.40s CA", cluster_name);
     EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *x = key != NULL ? certificate_new(key, common_name, -BACKDATED_S, CERT_CA_DAYS * 86400ll)
-                          : NULL;
+    X509 *x = key != NULL
+                  ? certificate_new(key, common_name, -CERT_BACKDATED_S, CERT_CA_DAYS * 86400ll)
+                  : NULL;
     bool ok = x != NULL && X509_set_issuer_name(x, X509_get_subject_name(x)) == 1 &&
               extension_add(x, x, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
               extension_add(x, x, NID_key_usage, "critical,keyCertSign,cRLSign") &&
@@ -347,7 +347,7 @@ enum status cert_issue(const char *ca_dir, const struct cert_request *request,
     bool given = request->not_before_s != 0 || request->not_after_s != 0;
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *x = key != NULL ? certificate_new(key, request->identity.name,
-                                            given ? request->not_before_s : -BACKDATED_S,
+                                            given ? request->not_before_s : -CERT_BACKDATED_S,
                                             given ? request->not_after_s : CERT_DAYS * 86400ll)
                           : NULL;
     s = x != NULL && leaf_fill(x, &ca, request, san)

@@ -10,6 +10,7 @@
 #define CERT_CA_KEY_FILE "ca.key"
 #define CERT_CA_DAYS     3650
 #define CERT_DAYS        825
+#define CERT_BACKDATED_S 300 /* for clocks that are behind */
 #define CERT_SANS_MAX    16
 #define CERT_WARN_MS     (30 * UINT64_C(86400000)) /* as the rules of nodes' and feeds' have it */
 

@@ -131,6 +131,7 @@ static void read_replica(struct cluster_view *v, struct view_shard *s, const Mq_
     if (r == NULL) {
         return;
     }
+    r->pending = from->pending;
     r->voter = r->voter || (from->voter && v->nodes[place].role != ROLE_STANDBY);
     if (!v->nodes[place].up) {
         return;

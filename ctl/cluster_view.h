@@ -26,6 +26,7 @@ struct view_replica {
     unsigned node;         /* place in nodes[] */
     bool voter, known, ok; /* known: the fields below are of now */
     bool own;              /* it speaks for itself: index, state and digest are its own words */
+    bool pending;          /* it does not have the seat that the layout wants */
     bool lag_known;
     uint32_t course; /* enum lag_course */
     uint64_t eta_ms;

@@ -3,6 +3,9 @@
 
 #define PLANS_MAIL \
     .marks = LEADER | DANGER, .timeout_ms = 600000, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
+#define PLANS_LAYOUT                                                 \
+    .marks = LEADER | DANGER | COMMAND_ENDLESS, .timeout_ms = 30000, \
+    .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
 #define LEADER  COMMAND_NEEDS_LEADER
 #define DANGER  COMMAND_DANGEROUS
 #define OFFLINE COMMAND_OFFLINE
@@ -14,6 +17,13 @@ const struct noun nouns[] = {
     {"entry", "one entry of a shard's log",
      "A shard records its changes in a log. Every copy of the shard applies the entries of this "
      "log in the same order."},
+    {"member", "replace, add and remove nodes",
+     "The cluster goes on meanwhile. The nodes finish a change by themselves, also after a "
+     "failure."},
+    {"site", "a site that is away for a time",
+     "A site is a data centre. Each node and each mail host belongs to one."},
+    {"shard", "add, change and remove shards",
+     "A shard is a group of users whose record is kept together. One node leads it."},
     {"user", "which shard serves a user",
      "A shard is a group of users whose record is kept together. Each user belongs to one shard. "
      "It keeps the record of the user's mailboxes and dictionary entries."},
@@ -200,6 +210,7 @@ const struct command commands[] = {
                   {"entry skip mail-beijing 4711 --apply 7c1e --reason INC-12",
                    "carry out this plan"}},
      .run = run_entry_skip},
+#include "ctl/commands_layout.inc"
     {.words = "user list",
      .summary = "all users, and which shard serves each",
      .text = "With PATTERN only those that match it, as in a shell: * and ? stand for other "
@@ -239,6 +250,17 @@ const struct command commands[] = {
      .examples = {{"user remove alcie --plan", "what would go out of the record"},
                   {"user remove alcie --confirm alcie --reason CHG-93", "remove the user"}},
      .run = run_user_remove},
+    {.words = "user move",
+     .summary = "move the record of a user to another shard",
+     .text = "The mail and its home stay where they are. The old shard forgets the user, and the "
+             "feeds report the mailboxes anew. Copying of this user pauses until then. The move is "
+             "refused while a store of the user is silent, deletions are held, or the user has "
+             "dictionary entries.",
+     .args = "USER SHARD",
+     .marks = LEADER,
+     .timeout_ms = 60000,
+     .examples = {{"user move li@example.org mail-2", "the same command moves the user back"}},
+     .run = run_user_move},
     {.words = "user rename",
      .summary = "give the record of a user to another name",
      .text = "Use this when you rename a user in the user database of your mail servers. Do it "
@@ -653,6 +675,18 @@ const struct command commands[] = {
      .timeout_ms = 600000,
      .examples = {{"snapshot save /backup/mail.mqsnap", "all shards"}},
      .run = run_snapshot_save},
+    {.words = "snapshot restore",
+     .summary = "make the files of a new cluster that begins with a saved file",
+     .text =
+         "It works like init. The topology may have other nodes, but must have the same shards. "
+         "The new cluster has another id, so no old node can join it. With --ca the certificates"
+         " of the mail hosts stay valid.",
+     .args = "FILE",
+     .flags = {"from", "out", "ca"},
+     .marks = OFFLINE | TABLE,
+     .examples = {{"snapshot restore mail.snap --from topology.ini --out new --ca ca",
+                   "then copy and start as after init"}},
+     .run = run_init},
     {.words = "snapshot inspect",
      .summary = "check a snapshot file and show what it has",
      .text = "Reads the whole file and checks every part and the check sum. Then it shows the "

@@ -224,7 +224,8 @@ enum status ctl_submit(struct ctl *c, Mq__RequestHeader *header, Mq__Command *co
 
 /* ---- names ---- */
 
-enum status ctl_founding(struct ctl *c, const Mq__Founding **out_f, enum exit_code *out_code)
+static enum status ask_founding(struct ctl *c, Mq__Consistency consistency,
+                                const Mq__Founding **out_f, enum exit_code *out_code)
 {
     if (c->founding_result == NULL) {
         Mq__RequestHeader header = MQ__REQUEST_HEADER__INIT;
@@ -234,7 +235,7 @@ enum status ctl_founding(struct ctl *c, const Mq__Founding **out_f, enum exit_co
         query.body_case = MQ__QUERY__BODY_FOUNDING;
         query.founding = &founding;
         header.op = MQ__OP__OP_QUERY;
-        header.consistency = MQ__CONSISTENCY__LOCAL; /* it never changes */
+        header.consistency = consistency;
         enum status s = call_with(c, &header, &query.base, CALL_REPEAT, &a, out_code);
         Mq__QueryResult *result =
             s == OK ? mq__query_result__unpack(NULL, a.payload_size, a.payload) : NULL;
@@ -250,6 +251,20 @@ enum status ctl_founding(struct ctl *c, const Mq__Founding **out_f, enum exit_co
     }
     *out_f = c->founding_result->founding;
     return OK;
+}
+
+enum status ctl_founding(struct ctl *c, const Mq__Founding **out_f, enum exit_code *out_code)
+{
+    return ask_founding(c, MQ__CONSISTENCY__LOCAL, out_f, out_code);
+}
+
+enum status ctl_newest_founding(struct ctl *c, const Mq__Founding **out_f, enum exit_code *out_code)
+{
+    mq__query_result__free_unpacked(c->founding_result, NULL);
+    c->founding_result = NULL;
+    return ask_founding(
+        c, c->arguments.options.local ? MQ__CONSISTENCY__LOCAL : MQ__CONSISTENCY__LINEARIZABLE,
+        out_f, out_code);
 }
 
 static bool is_number(const char *text, uint64_t *out_number)
@@ -280,16 +295,6 @@ enum status ctl_shard(struct ctl *c, const char *text, const Mq__FoundingShard *
                            near.best != NULL ? ", did you mean " : "",
                            near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
     return STATUS_NOT_FOUND;
-}
-
-const Mq__FoundingNode *ctl_node_by_id(const Mq__Founding *f, uint32_t node)
-{
-    for (size_t i = 0; i < f->n_nodes; i++) {
-        if (f->nodes[i]->node == node) {
-            return f->nodes[i];
-        }
-    }
-    return NULL;
 }
 
 enum status ctl_node(struct ctl *c, const char *text, const Mq__FoundingNode **out_node,
@@ -348,7 +353,7 @@ static enum status configure(struct ctl *c, struct error *e)
     for (unsigned i = 0; i < o->nodes.n; i++) {
         all_sockets = all_sockets && strncmp(o->nodes.items[i], "unix:", 5) == 0;
     }
-    if (s == STATUS_NOT_FOUND && !given && all_sockets) {
+    if ((s == STATUS_NOT_FOUND || s == STATUS_PERMISSION) && !given && all_sockets) {
         return OK; /* a unix socket needs no configuration */
     }
     if (s == STATUS_NOT_FOUND) {

@@ -9,6 +9,7 @@
 #include "ctl/caller.h"
 #include "ctl/ctl_config.h"
 #include "ctl/screen.h"
+#include "proto/layout.h"
 
 #define CTL_TIMEOUT_MS 10000
 #define CTL_VERSION    MAILQUORUM_VERSION
@@ -55,12 +56,14 @@ enum status ctl_submit(struct ctl *c, Mq__RequestHeader *header, Mq__Command *co
                        unsigned flags, struct call_answer *out_answer, Mq__Result **out_result,
                        enum exit_code *out_code);
 
-/* The founding record (names of shards and nodes never change); asked for once. */
+/* The nodes and shards, as the answering node has them; asked for once. */
 enum status ctl_founding(struct ctl *c, const Mq__Founding **out_f, enum exit_code *out_code);
+/* Asks again, and a majority confirms it. Earlier answers are freed. */
+enum status ctl_newest_founding(struct ctl *c, const Mq__Founding **out_f,
+                                enum exit_code *out_code);
 /* A shard by name or number; an unknown one is refused with a suggestion. */
 enum status ctl_shard(struct ctl *c, const char *text, const Mq__FoundingShard **out_shard,
                       enum exit_code *out_code);
-const Mq__FoundingNode *ctl_node_by_id(const Mq__Founding *f, uint32_t node);
 /* A node by name or number. */
 enum status ctl_node(struct ctl *c, const char *text, const Mq__FoundingNode **out_node,
                      enum exit_code *out_code);

@@ -6,8 +6,12 @@
  *     DIR/mail-HOST/{mailfeed.conf,host.crt,host.key,ca.crt}    for each mail host
  *     DIR/operator/{clusterctl.conf,operator.crt,operator.key,ca.crt}
  *
+ * `snapshot restore` is the same, with the pages of each shard in DIR/NODE (restore.h).
+ *
  * Everything is checked before the first file is written; DIR must be new or empty, so nothing is ever written over. A failure half-way
  * leaves what was made and says so. */
+#include "ctl/init.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -23,7 +27,7 @@
 #include "base/text.h"
 #include "ctl/cert.h"
 #include "ctl/ctl.h"
-#include "ctl/topology.h"
+#include "ctl/restore.h"
 #include "ctl/topology_founding.h"
 #include "proto/store_facts.h"
 #include "proto/seal.h"
@@ -32,7 +36,8 @@
 
 struct founding_run {
     const struct topology *t;
-    char dir[PATH_MAX]; /* absolute */
+    const char *snapshot; /* NULL: the shards begin empty */
+    char dir[PATH_MAX];   /* absolute */
     char ca_dir[PATH_MAX];
     struct buffer ca, founding;
     char log_key[SEAL_KEY_LINE_BYTES];
@@ -56,11 +61,11 @@ static enum status path_format(struct founding_run *r, char out[PATH_MAX], const
                : error_set(&r->error, STATUS_TOO_BIG, "%s: the path is too long", r->dir);
 }
 
-static enum status file_write(struct founding_run *r, const char *path, struct bytes data)
+enum status init_write_file(const char *path, struct bytes data, mode_t mode, struct error *e)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (fd < 0) {
-        return error_set(&r->error, status_from_errno(errno), "%s: %s", path, strerror(errno));
+        return error_set(e, status_from_errno(errno), "%s: %s", path, strerror(errno));
     }
     size_t at = 0;
     while (at < data.size) {
@@ -72,9 +77,14 @@ static enum status file_write(struct founding_run *r, const char *path, struct b
     }
     int failed = at < data.size || fsync(fd) != 0 ? errno : 0;
     if (close(fd) != 0 || failed != 0) {
-        return error_set(&r->error, status_from_errno(failed), "%s: %s", path, strerror(failed));
+        return error_set(e, status_from_errno(failed), "%s: %s", path, strerror(failed));
     }
     return OK;
+}
+
+static enum status file_write(struct founding_run *r, const char *path, struct bytes data)
+{
+    return init_write_file(path, data, 0644, &r->error);
 }
 
 static enum status directory_make(struct founding_run *r, const char *path)
@@ -174,40 +184,35 @@ static bool has_log_key(const struct topology_node *n)
     return n->role != ROLE_WITNESS;
 }
 
-static enum status node_config(struct founding_run *r, const struct topology_node *n,
-                               const char *dir)
+enum status init_write_node_config(const char *cluster, const struct topology_node *n,
+                                   const char *dir, const char *at, struct error *e)
 {
-    char at[PATH_MAX], data[PATH_MAX];
+    char path[PATH_MAX + 32], beside[PATH_MAX + 32];
     char *text = NULL;
-    enum status s = installed(r, at, n->name);
-    if (s == OK) {
-        s = n->data_directory[0] != '\0' ? path_format(r, data, "%s", n->data_directory)
-                                         : path_format(r, data, "%s/data", at);
-    }
-    if (s != OK) {
-        return s;
-    }
+    text_format(path, sizeof(path), "%s/mailquorumd.conf", dir);
+    text_format(beside, sizeof(beside), "%s/data", at);
+    const char *data = n->data_directory[0] != '\0' ? n->data_directory : beside;
     int size = asprintf(&text,
-                        "; mailquorumd of node %s, cluster %s. Made by clusterctl init.\n"
+                        "; mailquorumd of node %s, cluster %s. Made by clusterctl.\n"
                         "[node]\nname = %s\ndata_directory = %s\nlisten = %s\n%s%s%s"
                         "\n[tls]\nca = %s/ca.crt\ncertificate = %s/node.crt\nkey = %s/node.key\n"
                         "\n[cluster]\nfounding = %s/founding.pb\n%s%s%s",
-                        n->name, r->t->cluster_name, n->name, data, n->listen,
+                        n->name, cluster, n->name, data, n->listen,
                         n->socket[0] != '\0' ? "socket = " : "", n->socket,
                         n->socket[0] != '\0' ? "\n" : "", at, at, at, at,
                         has_log_key(n) ? "\n[raft]\nlog_key = " : "", has_log_key(n) ? at : "",
                         has_log_key(n) ? "/log.key\n" : "");
     if (size < 0) {
-        return error_set(&r->error, STATUS_NO_MEMORY, "out of memory");
+        return error_set(e, STATUS_NO_MEMORY, "out of memory");
     }
-    s = text_write(r, dir, "mailquorumd.conf", text);
+    enum status s = init_write_file(path, (struct bytes){(uint8_t *)text, (size_t)size}, 0644, e);
     free(text);
     return s;
 }
 
 static enum status node_make(struct founding_run *r, const struct topology_node *n)
 {
-    char dir[PATH_MAX], founding[PATH_MAX], log_key[PATH_MAX], host[160], port[8];
+    char dir[PATH_MAX], at[PATH_MAX], founding[PATH_MAX], log_key[PATH_MAX], host[160], port[8];
     struct cert_request request = {.identity = {.kind = TLS_NODE}};
     enum status s = path_format(r, dir, "%s/%s", r->dir, n->name);
     if (s == OK) {
@@ -231,7 +236,8 @@ static enum status node_make(struct founding_run *r, const struct topology_node 
         s = path_format(r, log_key, "%s/log.key", dir);
         s = s == OK ? cert_log_key_write(log_key, r->log_key, &r->error) : s;
     }
-    return s == OK ? node_config(r, n, dir) : s;
+    s = s == OK ? installed(r, at, n->name) : s;
+    return s == OK ? init_write_node_config(r->t->cluster_name, n, dir, at, &r->error) : s;
 }
 
 /* How to copy the mail, to be switched on by whoever has read what that does. */
@@ -370,10 +376,9 @@ static enum status ca_make(struct founding_run *r, const char *given)
     return s == OK ? ca_read(r) : s;
 }
 
-static enum status make_all(struct founding_run *r, const char *ca)
+static enum status plan(struct founding_run *r)
 {
     struct random random;
-    char path[PATH_MAX];
     uint64_t log_key;
     random_init_system(&random);
     enum status s = seal_key_new(&random, r->log_key, &log_key);
@@ -384,7 +389,13 @@ static enum status make_all(struct founding_run *r, const char *ca)
     if (s != OK) {
         return error_set(&r->error, s, "%s", status_text(s));
     }
-    s = ca_make(r, ca);
+    return r->snapshot != NULL ? restore_plan(r->snapshot, &r->founding, &r->error) : OK;
+}
+
+static enum status make_all(struct founding_run *r, const char *ca)
+{
+    char path[PATH_MAX];
+    enum status s = ca_make(r, ca);
     if (s == OK) {
         s = path_format(r, path, "%s/founding.pb", r->dir);
     }
@@ -396,6 +407,9 @@ static enum status make_all(struct founding_run *r, const char *ca)
     }
     for (unsigned i = 0; s == OK && i < r->t->hosts_n; i++) {
         s = host_make(r, &r->t->hosts[i]);
+    }
+    if (s == OK && r->snapshot != NULL) {
+        s = restore_write(r->snapshot, &r->founding, r->dir, &r->error);
     }
     return s == OK ? operator_make(r) : s;
 }
@@ -439,6 +453,13 @@ static void show(const struct founding_run *r, struct screen *s)
                 "Do not copy %s to a node. Then run: clusterctl --config "
                 "%s/operator/clusterctl.conf status",
                 r->ca_dir, r->dir);
+    if (r->snapshot != NULL) {
+        screen_note(s,
+                    "mailquorumd must own the *.seed files. Delete them when the cluster is well.");
+        screen_note(s,
+                    "Check clusterctl home list: the homes are those of the snapshot. Then name "
+                    "the new nodes in each mailfeed.conf.");
+    }
 }
 
 enum exit_code run_init(struct ctl *c)
@@ -448,7 +469,8 @@ enum exit_code run_init(struct ctl *c)
     struct error e = {0};
     struct screen s;
     if (o->from == NULL || o->out == NULL) {
-        return ctl_usage(c, "usage: clusterctl init --from topology.ini --out DIR [--ca DIR]");
+        return ctl_usage(c, "usage: clusterctl %s --from topology.ini --out DIR [--ca DIR]",
+                         c->arguments.args[0] != NULL ? "snapshot restore FILE" : "init");
     }
     if (topology_load(o->from, &t, &e) != OK) {
         (void)ctl_fail(c, &e);
@@ -460,8 +482,9 @@ enum exit_code run_init(struct ctl *c)
         return EXIT_BUG;
     }
     r->t = t;
+    r->snapshot = c->arguments.args[0];
     enum exit_code code = EXIT_HEALTHY;
-    if (directory_open(r, o->out) != OK) {
+    if (plan(r) != OK || directory_open(r, o->out) != OK) {
         code = ctl_fail(c, &r->error);
     } else if (make_all(r, o->ca) != OK) {
         (void)error_prefix(&r->error, "%s is not complete. Remove it before you try again", o->out);

@@ -67,6 +67,17 @@ static void leads_of(const struct cluster_view *v, unsigned node, char *text, si
     }
 }
 
+static bool votes(const struct cluster_view *v, unsigned node)
+{
+    for (unsigned i = 0; i < v->shards_n; i++) {
+        const struct view_replica *r = cluster_view_replica(&v->shards[i], node);
+        if (r != NULL && r->voter) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void member_json(const struct view_node *n, json_t *leads, bool quorum, json_t *members)
 {
     json_array_append_new(
@@ -95,7 +106,7 @@ static void member_row(const struct cluster_view *v, unsigned i, struct screen *
     screen_cell(s, "%s", n->name);
     screen_cell(s, "%s", n->site);
     screen_cell(s, "%s", node_role_name(n->role));
-    screen_cell(s, "%s", n->role == ROLE_STANDBY ? "no" : "yes");
+    screen_cell(s, "%s", votes(v, i) ? "yes" : "no");
     screen_cell(s, "%s%s", n->up ? "" : "DOWN ",
                 n->heard_known ? span_format(n->heard_ms, a)
                 : n->up        ? "now"

@@ -36,7 +36,9 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     int state; /* Mq__QueueItem__State; 0 = any */
     const char *recipient;
     const char *from, *out, *ca, *to, *user, *priority, *role, *name, *prefix, *site, *store;
-    const char *old_host;
+    const char *old_host, *address, *log_key, *durability;
+    uint64_t for_ms;
+    bool no_wait;
     struct option_list sans;
     const char *since; /* a change number, or a moment */
     bool follow, once, nagios, watch, exit_when_healthy;

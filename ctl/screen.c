@@ -39,6 +39,7 @@ void screen_deinit(struct screen *s)
     buffer_deinit(&s->cells);
     json_decref(s->data);
     json_decref(s->messages);
+    s->data = s->messages = NULL;
 }
 
 static void add(struct buffer *b, const char *format, va_list args, const char *end,

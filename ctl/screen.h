@@ -49,7 +49,7 @@ struct screen {
 };
 
 void screen_init(struct screen *s, const char *kind);
-void screen_deinit(struct screen *s);
+void screen_deinit(struct screen *s); /* may be repeated */
 void screen_line(struct screen *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void screen_note(struct screen *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void screen_column(struct screen *s, const char *name); /* copied */

@@ -203,7 +203,7 @@ static enum status save_shard(struct saving *v, uint64_t min_index, struct error
     bool late = false;
     while (!late) {
         for (size_t i = 0; i < v->shard->n_members; i++) {
-            v->node = ctl_node_by_id(v->f, v->shard->members[i]->node);
+            v->node = layout_node(v->f, v->shard->members[i]->node);
             bool stateless = v->node == NULL ||
                              (v->node->role == ROLE_WITNESS && v->shard->shard != SHARD_DIRECTORY);
             struct error e = {0};
@@ -263,7 +263,7 @@ static enum status begin(struct saving *v, const char *path, enum exit_code *out
 {
     Mq__SnapshotHead head = MQ__SNAPSHOT_HEAD__INIT;
     struct error e = {0};
-    enum status s = ctl_founding(v->c, &v->f, out_code);
+    enum status s = ctl_newest_founding(v->c, &v->f, out_code);
     if (s != OK) {
         return s;
     }
@@ -272,6 +272,9 @@ static enum status begin(struct saving *v, const char *path, enum exit_code *out
     head.cluster_name = v->f->cluster_name;
     head.taken_ms = clock_wall_ms(&clock_system);
     head.tool = (char *)CTL_VERSION;
+    for (size_t i = 0; i < v->f->n_shards; i++) {
+        head.shared_dict = v->f->shards[i]->shared_dict ? v->f->shards[i]->shard : head.shared_dict;
+    }
     s = snapshot_writer_open(path, &head, &v->w, &e);
     if (s != OK) {
         *out_code = ctl_fail(v->c, &e);

@@ -102,7 +102,7 @@ static enum exit_code apply_by_hash(struct switchover *w, const char *hash)
 {
     enum exit_code code = EXIT_PLAN_STALE;
     for (size_t i = 0; i < w->shard->n_members; i++) {
-        const Mq__FoundingNode *node = ctl_node_by_id(w->founding, w->shard->members[i]->node);
+        const Mq__FoundingNode *node = layout_node(w->founding, w->shard->members[i]->node);
         if (node == NULL || node->role != ROLE_DATA) {
             continue;
         }

@@ -6,7 +6,9 @@
  *
  * With - for USER the names come from standard input, and the plan is about all of them.
  *
- * clusterctl user rename USER NAME: the record of USER is that of NAME from now on. */
+ * clusterctl user rename USER NAME: the record of USER is that of NAME from now on.
+ *
+ * clusterctl user move USER SHARD: a removal after which the user has that shard. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -173,26 +175,37 @@ static enum exit_code show_plan(struct removal *r, const char *hash)
     return ctl_finish(r->c, &s, asked ? EXIT_HEALTHY : EXIT_NOT_CONFIRMED);
 }
 
+/* to: the user's next shard; 0: none. */
+static enum status take_out(struct removal *r, struct leaver *u, shard_id to,
+                            enum exit_code *out_code)
+{
+    Mq__Admin admin = MQ__ADMIN__INIT;
+    Mq__AdminUserRemove body = MQ__ADMIN_USER_REMOVE__INIT;
+    Mq__AdminResult *result;
+    body.user = u->name;
+    body.shard = u->shard;
+    body.to = to;
+    body.reason = (char *)(uintptr_t)r->c->arguments.options.reason;
+    admin.body_case = MQ__ADMIN__BODY_USER_REMOVE;
+    admin.user_remove = &body;
+    text_format(r->c->doing, sizeof(r->c->doing), "user %s", u->name);
+    enum status s =
+        ctl_admin(r->c, SHARD_DIRECTORY, &admin, CALL_REPEAT, &r->answer, &result, out_code);
+    if (s == OK) {
+        mq__admin_result__free_unpacked(result, NULL);
+        user_tell_feeds(r->c, u->name, true);
+    }
+    return s;
+}
+
 static enum exit_code carry_out(struct removal *r, const char *hash)
 {
     struct screen s;
     enum exit_code code;
     for (size_t i = 0; i < r->n; i++) {
-        Mq__Admin admin = MQ__ADMIN__INIT;
-        Mq__AdminUserRemove body = MQ__ADMIN_USER_REMOVE__INIT;
-        Mq__AdminResult *result;
-        body.user = r->of[i].name;
-        body.shard = r->of[i].shard;
-        body.reason = (char *)(uintptr_t)r->c->arguments.options.reason;
-        admin.body_case = MQ__ADMIN__BODY_USER_REMOVE;
-        admin.user_remove = &body;
-        text_format(r->c->doing, sizeof(r->c->doing), "user %s", body.user);
-        if (ctl_admin(r->c, SHARD_DIRECTORY, &admin, CALL_REPEAT, &r->answer, &result, &code) !=
-            OK) {
+        if (take_out(r, &r->of[i], 0, &code) != OK) {
             return code;
         }
-        mq__admin_result__free_unpacked(result, NULL);
-        user_tell_feeds(r->c, body.user, true);
     }
     screen_init(&s, "users_removed");
     fill(r, &s, hash);
@@ -262,4 +275,32 @@ enum exit_code run_user_rename(struct ctl *c)
     json_object_set_new(s.data, "user", json_text(body.to));
     json_object_set_new(s.data, "before", json_text(body.user));
     return ctl_finish(c, &s, EXIT_HEALTHY);
+}
+
+/* ---- move ---- */
+
+enum exit_code run_user_move(struct ctl *c)
+{
+    struct removal r = {.c = c};
+    struct leaver u = {0};
+    struct screen s;
+    const Mq__FoundingShard *to;
+    enum exit_code code;
+    if (ctl_shard(c, c->arguments.args[1], &to, &code) != OK) {
+        return code;
+    }
+    if (to->shard == SHARD_DIRECTORY) {
+        return ctl_usage(c, "the directory holds no users. See clusterctl shards");
+    }
+    snprintf(u.name, sizeof(u.name), "%s", c->arguments.args[0]);
+    if (find_shard(c, u.name, &r.answer, &u.shard, &code) == OK &&
+        (u.shard == to->shard || take_out(&r, &u, to->shard, &code) == OK)) {
+        screen_init(&s, "user_moved");
+        ctl_source(c, &s, &r.answer);
+        text_format(s.summary, sizeof(s.summary),
+                    "%s is in shard %s. The feeds report the mail there", u.name, to->name);
+        code = ctl_finish(c, &s, EXIT_HEALTHY);
+    }
+    call_answer_clear(&r.answer);
+    return code;
 }

@@ -28,7 +28,7 @@ static void row_show(const Mq__Founding *f, const Mq__VerifyRow *row, bool deep,
                      json_t *rows)
 {
     const Mq__FoundingShard *shard = shard_by_id(f, row->shard);
-    const Mq__FoundingNode *node = ctl_node_by_id(f, row->node);
+    const Mq__FoundingNode *node = layout_node(f, row->node);
     struct bytes digest = {row->digest.data, row->digest.len};
     bool read = deep && row->known && row->checkpoint != 0;
     char hex[40];
@@ -62,7 +62,7 @@ static const Mq__VerifyRow *silent_names(const Mq__Founding *f, const Mq__Verify
     size_t at = 0;
     text[0] = '\0';
     for (size_t i = 0; i < v->n_rows; i++) {
-        const Mq__FoundingNode *node = ctl_node_by_id(f, v->rows[i]->node);
+        const Mq__FoundingNode *node = layout_node(f, v->rows[i]->node);
         if (v->rows[i]->shard != shard || v->rows[i]->known) {
             continue;
         }
@@ -78,7 +78,7 @@ static const Mq__VerifyRow *silent_names(const Mq__Founding *f, const Mq__Verify
 static void differs_message(const Mq__Founding *f, const Mq__VerifyRow *row, const char *shard,
                             bool silent, struct screen *s)
 {
-    const Mq__FoundingNode *node = ctl_node_by_id(f, row->node);
+    const Mq__FoundingNode *node = layout_node(f, row->node);
     const char *name = node != NULL ? node->name : "?";
     char text[600];
     text_format(text, sizeof(text), "node %s shard %s: the copy differs: %s", name, shard,

@@ -23,6 +23,9 @@ static const struct setting table[] = {
                    "address:port on which nodes, feeds and clusterctl reach this node"),
     SETTING_STRING("node", "socket", struct config, socket, "",
                    "unix socket for programs on this machine; empty: none"),
+    SETTING_STRING("node", "notify_command", struct config, notify_command, "",
+                   "program that gets each new severity and the sentence of status as its two "
+                   "arguments; it needs socket, and clusterctl on this machine"),
     SETTING_STRING("tls", "ca", struct config, ca, NULL, "certificate of the cluster's CA (PEM)"),
     SETTING_STRING("tls", "certificate", struct config, certificate, NULL,
                    "this node's certificate (PEM)"),
@@ -102,6 +105,9 @@ static enum status check(const char *file, const struct config *c, struct error 
         return error_set(e, STATUS_INVALID,
                          "%s: [node] data_directory = %s must be an absolute path", file,
                          c->data_directory);
+    }
+    if (c->notify_command[0] != '\0' && c->socket[0] == '\0') {
+        return error_set(e, STATUS_INVALID, "%s: [node] notify_command needs [node] socket", file);
     }
     if (c->heartbeat_ms * 3 > c->election_timeout_ms) {
         return error_set(e, STATUS_INVALID,

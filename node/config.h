@@ -17,6 +17,7 @@ struct config {
     char data_directory[CONFIG_PATH_MAX];
     char listen[128];
     char socket[108];
+    char notify_command[CONFIG_PATH_MAX]; /* empty: none */
     char ca[CONFIG_PATH_MAX], certificate[CONFIG_PATH_MAX], key[CONFIG_PATH_MAX];
     char revoked[CONFIG_PATH_MAX]; /* empty: none */
     char founding[CONFIG_PATH_MAX];

@@ -47,7 +47,7 @@ static void on_applied(void *arg, struct shard *s, uint64_t index)
     (void)index;
     if (shard_get_id(s) == SHARD_DIRECTORY) {
         cluster_config_applied(&n->cluster_config);
-        shards_directory_applied(&n->shards);
+        n->layout.current = false;
     }
 }
 
@@ -89,7 +89,9 @@ static void on_copy_end(void *arg, struct copy_source *c)
 
 static void on_link_up(void *arg, node_id to)
 {
-    feed_relay_greet(&((struct node *)arg)->service, to);
+    struct node *n = arg;
+    link_send_layout(links_find(&n->links, to));
+    feed_relay_greet(&n->service, to);
 }
 
 static void on_link_down(void *arg, node_id to, enum channel channel)
@@ -118,6 +120,28 @@ static const struct link_ops link_operations = {.up = on_link_up,
                                                 .greeted = on_greeted,
                                                 .answered = on_answered,
                                                 .gone = on_gone};
+
+/* ---- a new layout ---- */
+
+/* A removed node gets no more log, so this is its only chance to hear of it. */
+static void on_layout(void *arg, const struct founding *before)
+{
+    struct node *n = arg;
+    for (uint32_t i = 0; i < before->nodes_n; i++) {
+        const struct founding_node *was = &before->nodes[i];
+        const struct founding_node *is = founding_find_node(&n->founding, was->node);
+        link_send_layout(links_find(&n->links, was->node));
+        if (is == NULL || is->joined != was->joined) {
+            listener_drop_peer(&n->listener, was->node, 0);
+            view_forget(&n->views, was->node);
+        }
+    }
+    if (links_follow(&n->links) != OK) {
+        self_fail(&n->self, STATUS_NO_MEMORY, "MQ-MEMORY", "out of memory for a new node");
+    }
+    shards_follow(&n->shards);
+    founder_start(&n->founder);
+}
 
 /* ---- what the loop wants of us ---- */
 
@@ -188,7 +212,10 @@ static void on_tick(void *arg, uint64_t now_ms)
     own_view_tick(&n->own_view, now_ms);
     holdings_tick(&n->holdings, now_ms);
     founder_tick(&n->founder, now_ms);
-    shards_tick(&n->shards, now_ms);
+    shards_tick(&n->shards);
+    layout_tick(&n->layout, now_ms);
+    steward_tick(&n->steward, &n->service, now_ms);
+    notifier_tick(&n->notifier, &n->admin, now_ms);
     service_tick(&n->service, now_ms);
     admin_tick(&n->admin, now_ms);
     event_watch_tick(&n->event_watch, &n->admin, now_ms);
@@ -253,11 +280,15 @@ static enum status open_identity(struct node *n, struct error *e, const char **i
 {
     const struct config *c = &n->config;
     *id = "MQ-FOUNDING-FILE";
-    enum status s = founding_load(c->founding, &n->founding, e);
+    enum status s = layout_load(c, &n->founding, e);
     if (s != OK) {
         return s;
     }
     n->self.me = founding_find_name(&n->founding, c->name);
+    if (n->self.me == NULL && n->founding.message->version != 0) {
+        *id = "MQ-NODE-REMOVED";
+        return error_set(e, STATUS_WRONG_NODE, FOUNDING_REMOVED_TEXT);
+    }
     if (n->self.me == NULL) {
         *id = "MQ-NODE-UNKNOWN";
         return error_set(e, STATUS_WRONG_NODE,
@@ -391,6 +422,8 @@ enum status node_wire(struct node *n)
 {
     cluster_config_init(&n->cluster_config, &n->self, &n->shards);
     founder_init(&n->founder, &n->self, &n->shards);
+    n->layout =
+        (struct layout){.self = &n->self, .shards = &n->shards, .changed = on_layout, .arg = n};
     views_init(&n->views, &n->self);
     n->own_view = (struct own_view){.self = &n->self,
                                     .links = &n->links,
@@ -449,6 +482,10 @@ enum status node_open(struct node *n, const struct config *c, struct error *e,
         return s;
     }
     n->data_open = true;
+    if (n->data.founded && n->self.me->joined > n->data.joined) {
+        *out_message_id = "MQ-NODE-REMOVED";
+        return error_set(e, STATUS_WRONG_NODE, FOUNDING_REMOVED_TEXT);
+    }
     *out_message_id = "MQ-NODE-START";
     if (loop_init(&n->loop, &loop_operations, n) != OK || loop_start_threads(&n->loop) != OK) {
         return error_set(e, STATUS_NO_MEMORY, "cannot start threads or the loop");
@@ -498,6 +535,7 @@ bool node_close(struct node *n)
         if (n->self.host != NULL) {
             host_freeze(n->self.host);
         }
+        notifier_stop(&n->notifier);
         shards_stop(&n->shards);
         for (int i = 0; i < 2000 && executor_threads_pending(n->loop.threads) > 0; i++) {
             uv_run(&n->loop.uv, UV_RUN_NOWAIT);
@@ -514,6 +552,7 @@ bool node_close(struct node *n)
         closed = loop_deinit(&n->loop);
         service_deinit(&n->service);
         admin_deinit(&n->admin);
+        layout_deinit(&n->layout);
         views_deinit(&n->views);
         cluster_config_deinit(&n->cluster_config);
         feed_table_deinit(&n->feeds);

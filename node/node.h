@@ -5,6 +5,9 @@
 
 #include "base/version.h"
 #include "node/admin/admin.h"
+#include "node/admin/notifier.h"
+#include "node/admin/steward.h"
+#include "node/data/layout.h"
 #include "node/net/certificates.h"
 #include "node/data/cluster_config.h"
 #include "node/config.h"
@@ -40,6 +43,9 @@ struct node {
     struct event_watch event_watch;
     struct certificates certificates;
     struct founder founder;
+    struct layout layout;
+    struct steward steward;
+    struct notifier notifier;
     struct links links;
     struct listener listener;
     struct views views;

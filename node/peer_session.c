@@ -62,6 +62,9 @@ static enum status on_view(struct node *n, node_id from, struct bytes payload)
     if (st == OK && view_last(&n->views, from)->n_shards > 0) {
         founder_saw_founded(&n->founder, from);
     }
+    if (st == OK && view_last(&n->views, from)->layout < n->founding.message->version) {
+        link_send_layout(links_find(&n->links, from));
+    }
     return st;
 }
 
@@ -69,7 +72,8 @@ static enum status on_view(struct node *n, node_id from, struct bytes payload)
  * node refuses it as it refuses a stranger. */
 static bool is_witness(const struct session *s)
 {
-    return founding_find_node(s->self->founding, s->peer)->role == ROLE_WITNESS;
+    const struct founding_node *peer = founding_find_node(s->self->founding, s->peer);
+    return peer == NULL || peer->role == ROLE_WITNESS;
 }
 
 enum status peer_session_frame(struct session *s, const struct frame *f)
@@ -82,7 +86,8 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
     if (is_witness(s) && f->kind == FRAME_FORWARD) {
         return service_deny(s, f);
     }
-    if (is_witness(s) && (f->kind == FRAME_FEED || f->kind == FRAME_HINT)) {
+    if (is_witness(s) && (f->kind == FRAME_FEED || f->kind == FRAME_HINT ||
+                          (f->kind == FRAME_LAYOUT && !layout_signs(s->self)))) {
         return OK;
     }
     switch ((int)f->kind) {
@@ -99,6 +104,8 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
             return on_ping(s, f);
         case FRAME_PEER_VIEW:
             return on_view(n, s->peer, f->payload);
+        case FRAME_LAYOUT:
+            return layout_receive(&n->layout, f->payload);
         case FRAME_FORWARD:
             return service_receive(&n->service, s, f);
         case FRAME_FEED:

@@ -128,8 +128,8 @@ static unsigned command_parties(Mq__Command__BodyCase body)
         case MQ__COMMAND__BODY_QUEUE_FORGET:
         case MQ__COMMAND__BODY_STORE_FORGET:
         case MQ__COMMAND__BODY_HOME_SET:
-            return ADMINS;
         case MQ__COMMAND__BODY_FOUNDING:
+            return ADMINS;
         case MQ__COMMAND__BODY_OWNER:
         case MQ__COMMAND__BODY_TICK:
         case MQ__COMMAND__BODY_SETTING_SET:

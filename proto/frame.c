@@ -32,6 +32,7 @@ static const struct limits kinds[FRAME_KIND_COUNT] = {
     [FRAME_MAIL_BEGIN] = {2 * KIB, 0},
     [FRAME_MAIL_DATA] = {64, 256 * KIB},
     [FRAME_MAIL_END] = {1 * KIB, 0},
+    [FRAME_LAYOUT] = {64, 256 * KIB},
     [FRAME_COPY_REQUEST] = {4 * KIB, 0},
     [FRAME_COPY_HEAD] = {FRAME_HEADER_MAX, 64 * KIB},
     [FRAME_COPY_DATA] = {64, FRAME_PAYLOAD_MAX},

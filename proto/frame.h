@@ -37,6 +37,7 @@ enum frame_kind {
     FRAME_MAIL_BEGIN = 15, /* proto/feed.proto; payload of DATA: what Dovecot says */
     FRAME_MAIL_DATA = 16,
     FRAME_MAIL_END = 17,
+    FRAME_LAYOUT = 18, /* payload: Founding, for a node that has an older one */
     FRAME_COPY_REQUEST = 20,
     FRAME_COPY_HEAD = 21,
     FRAME_COPY_DATA = 22,

@@ -137,7 +137,13 @@
     X(HOME_OLD_HOST, CONFLICT,                                                                     \
       "the present home may still take mail. Switch its mail server off, and say how with "        \
       "--old-host-is-off")                                                                         \
-    X(HOME_NOT_NEXT, CONFLICT, "this store is not the next home of the user, or no longer")
+    X(HOME_NOT_NEXT, CONFLICT, "this store is not the next home of the user, or no longer")        \
+    X(LAYOUT_CHANGED, PLAN_STALE, "the nodes or shards of the cluster have changed since then")    \
+    X(SHARD_HAS_USERS, CONFLICT, "the shard still has users. Move them with clusterctl user move") \
+    X(MOVE_ENTRIES, CONFLICT, "the user has dictionary entries, which a move would lose")          \
+    X(MOVE_UNSETTLED, CONFLICT,                                                                    \
+      "the stores of the user must be equal first. See clusterctl mailbox list and held list")     \
+    X(MOVE_SILENT, CONFLICT, "a store of the user is silent. See clusterctl store list")
 
 enum refusal {
     REFUSAL_NONE,

@@ -2,6 +2,7 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -242,4 +243,27 @@ void seal_free(struct seal *s)
         seal_cipher_deinit(&s->keys[i].cipher);
     }
     free(s);
+}
+
+/* ---- signatures ---- */
+
+bool seal_sign(const struct seal *s, uint64_t id, struct bytes text,
+               uint8_t out[SEAL_SIGNATURE_SIZE])
+{
+    static const uint8_t purpose[] = "mailquorum signature 1";
+    const struct seal_key *k = find(s, id);
+    uint8_t key[SEAL_SIGNATURE_SIZE];
+    bool done = k != NULL &&
+                HMAC(EVP_sha256(), k->cipher.key, SEAL_KEY_SIZE, purpose, sizeof(purpose), key,
+                     NULL) != NULL &&
+                HMAC(EVP_sha256(), key, sizeof(key), text.data, text.size, out, NULL) != NULL;
+    OPENSSL_cleanse(key, sizeof(key));
+    return done;
+}
+
+bool seal_verify(const struct seal *s, uint64_t id, struct bytes text, struct bytes signature)
+{
+    uint8_t right[SEAL_SIGNATURE_SIZE];
+    return signature.size == sizeof(right) && seal_sign(s, id, text, right) &&
+           CRYPTO_memcmp(right, signature.data, sizeof(right)) == 0;
 }

@@ -55,5 +55,11 @@ enum status seal_close(const struct seal *s, struct seal_place place, struct byt
  * CORRUPT: forged, damaged, or of another place. s may be NULL: no keys. */
 enum status seal_open(const struct seal *s, struct seal_place place, struct bytes sealed,
                       struct block **out_batch);
+/* HMAC-SHA-256 (RFC 2104) with a key that is derived from the key `id`. False: there is no such
+ * key, or no memory. */
+#define SEAL_SIGNATURE_SIZE 32u
+bool seal_sign(const struct seal *s, uint64_t id, struct bytes text,
+               uint8_t out[SEAL_SIGNATURE_SIZE]);
+bool seal_verify(const struct seal *s, uint64_t id, struct bytes text, struct bytes signature);
 
 #endif

@@ -141,10 +141,10 @@ static const char *last_reason(void)
     return reason != NULL ? reason : "unknown TLS error";
 }
 
-static uint64_t expiry_ms(const X509 *x)
+static uint64_t unix_ms(const ASN1_TIME *time)
 {
     struct tm tm;
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(x), &tm) != 1) {
+    if (ASN1_TIME_to_tm(time, &tm) != 1) {
         return 0;
     }
     time_t at = timegm(&tm);
@@ -189,7 +189,8 @@ static const char *identity_read(X509 *x, struct tls_identity *out_identity)
         why = "certificate has no mq:// name";
     }
     if (why == NULL) {
-        found.expires_ms = expiry_ms(x);
+        found.expires_ms = unix_ms(X509_get0_notAfter(x));
+        found.issued_ms = unix_ms(X509_get0_notBefore(x));
         serial_write(x, found.serial);
         *out_identity = found;
     }

@@ -29,6 +29,7 @@ struct tls_identity {
     char site[NAME_MAX_BYTES + 1];  /* hosts: where it stands */
     char store[NAME_MAX_BYTES + 1]; /* hosts: the mail store that it serves */
     uint64_t expires_ms;            /* Unix time of notAfter */
+    uint64_t issued_ms;             /* and of notBefore */
     char serial[41];                /* hex, as openssl prints it */
 };
 

@@ -59,3 +59,23 @@ void *unpack(const ProtobufCMessageDescriptor *d, ProtobufCAllocator *allocator,
     return count(d, b, &fields_max) ? protobuf_c_message_unpack(d, allocator, b.size, b.data)
                                     : NULL;
 }
+
+struct block *pack_block(const ProtobufCMessage *m)
+{
+    struct block *b = block_new(protobuf_c_message_get_packed_size(m));
+    if (b != NULL) {
+        protobuf_c_message_pack(m, b->data);
+    }
+    return b;
+}
+
+enum status pack_append(const ProtobufCMessage *m, struct buffer *out)
+{
+    uint8_t *at;
+    size_t n = protobuf_c_message_get_packed_size(m);
+    enum status s = buffer_reserve(out, n, &at);
+    if (s == OK) {
+        out->size += protobuf_c_message_pack(m, at);
+    }
+    return s;
+}

@@ -16,5 +16,8 @@
 /* NULL: malformed, too many fields, or out of memory. allocator NULL: malloc. */
 void *unpack(const ProtobufCMessageDescriptor *d, ProtobufCAllocator *allocator, struct bytes b,
              uint32_t fields_max);
+/* The other way. NULL: no memory. */
+struct block *pack_block(const ProtobufCMessage *m);
+enum status pack_append(const ProtobufCMessage *m, struct buffer *out);
 
 #endif

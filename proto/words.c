@@ -435,3 +435,8 @@ const char *words_mend(uint32_t mend)
     static const char *const names[] = {"none", "repair", "restore", "seed"};
     return mend < MENDS ? names[mend] : "unknown";
 }
+
+const char *words_durability(bool cross_site)
+{
+    return cross_site ? "cross-site" : "majority";
+}

@@ -98,5 +98,6 @@ const char *words_operation(uint32_t kind);
 const char *words_operation_unit(uint32_t kind);
 const char *words_mail_end(uint32_t end);
 const char *words_mend(uint32_t mend);
+const char *words_durability(bool cross_site);
 
 #endif

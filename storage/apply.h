@@ -97,6 +97,8 @@ bool apply_token_equal(const Mq__Token *t, struct token own);
 /* The handlers. */
 enum status apply_setting_set(struct apply *a, const Mq__SettingSet *c);
 enum status apply_founding(struct apply *a, const Mq__Founding *c);
+bool apply_shard_known(struct apply *a, uint32_t shard); /* to the layout of this directory */
+void apply_answer_user(struct apply *a, uint32_t shard, uint64_t generation);
 enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c);
 enum status apply_owner_command(struct apply *a, const Mq__Owner *c);
 enum status apply_lease_acquire(struct apply *a, const Mq__LeaseAcquire *c);

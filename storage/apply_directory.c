@@ -4,10 +4,82 @@
 
 #include <string.h>
 
+#include "proto/layout.h"
 #include "proto/tls.h"
 #include "storage/apply_share.h"
+#include "storage/record_queue.h"
 
 static const struct key founding_key = {.data = "founding", .size = 8};
+
+/* In the arena. NULL: there is none, or rows have failed. */
+static const Mq__Founding *layout_get(struct apply *a)
+{
+    struct bytes value;
+    if (!rows_get(a->rows, TABLE_SYSTEM, &founding_key, &value)) {
+        return NULL;
+    }
+    Mq__Founding *f = mq__founding__unpack(&a->arena->allocator, value.size, value.data);
+    if (f == NULL) {
+        rows_fail(a->rows, a->arena->no_memory ? STATUS_NO_MEMORY : STATUS_CORRUPT);
+    }
+    return f;
+}
+
+/* Moves k to the next user whose shard the layout lacks. False: there is none. */
+static bool next_orphan(struct apply *a, const Mq__Founding *layout, struct key *k)
+{
+    struct bytes key, value;
+    struct user_row row;
+    do {
+        k->data[k->size++] = 0;
+        if (!rows_seek(a->rows, TABLE_USER, key_bytes(k), &key, &value)) {
+            return false;
+        }
+        rows_fail(a->rows,
+                  key.size < sizeof(k->data) ? user_row_decode(value, &row) : STATUS_CORRUPT);
+        if (a->rows->failed != OK) {
+            return false;
+        }
+        memcpy(k->data, key.data, key.size);
+        k->size = key.size;
+    } while (layout_shard(layout, row.shard) != NULL);
+    return true;
+}
+
+/* Only queues may lose their shard. Their feeds report them anew, and they get another one. */
+static enum status drop_shards(struct apply *a, const Mq__Founding *next)
+{
+    struct key queue = key_text(0, apply_text(QUEUE_USER_PREFIX)), k = {.size = 0};
+    while (next_orphan(a, next, &k)) {
+        if (k.size < queue.size || memcmp(k.data, queue.data, queue.size) != 0) {
+            return apply_refuse(a, REFUSAL_SHARD_HAS_USERS);
+        }
+    }
+    for (k.size = 0; next_orphan(a, next, &k);) {
+        rows_delete(a->rows, TABLE_USER, &k);
+    }
+    return OK;
+}
+
+static enum status make_way(struct apply *a, const Mq__Founding *next)
+{
+    const Mq__Founding *now = layout_get(a);
+    if (now == NULL || binary_equal(now->cluster_id, next->restored_from)) {
+        return a->rows->failed;
+    }
+    if (next->version == 0 || !binary_equal(now->founding_id, next->founding_id)) {
+        return apply_refuse(a, REFUSAL_FOUNDED_OTHERWISE);
+    }
+    if (next->version != now->version + 1) {
+        return apply_refuse(a, REFUSAL_LAYOUT_CHANGED);
+    }
+    for (size_t i = 0; i < now->n_shards; i++) {
+        if (layout_shard(next, now->shards[i]->shard) == NULL) {
+            return drop_shards(a, next);
+        }
+    }
+    return OK;
+}
 
 enum status apply_founding(struct apply *a, const Mq__Founding *c)
 {
@@ -29,36 +101,24 @@ enum status apply_founding(struct apply *a, const Mq__Founding *c)
         return STATUS_NO_MEMORY;
     }
     mq__founding__pack(c, bytes);
-    if (rows_get(a->rows, TABLE_SYSTEM, &founding_key, &old)) {
-        return old.size == size && memcmp(old.data, bytes, size) == 0
-                   ? OK
-                   : apply_refuse(a, REFUSAL_FOUNDED_OTHERWISE);
+    if (rows_get(a->rows, TABLE_SYSTEM, &founding_key, &old) && old.size == size &&
+        memcmp(old.data, bytes, size) == 0) {
+        return OK;
     }
-    rows_put_new(a->rows, TABLE_SYSTEM, &founding_key, (struct bytes){bytes, size});
-    return OK;
+    enum status s = make_way(a, c);
+    if (s == OK) {
+        rows_put(a->rows, TABLE_SYSTEM, &founding_key, (struct bytes){bytes, size});
+    }
+    return s;
 }
 
-/* Does the founding list this shard? */
-static bool shard_known(struct apply *a, uint32_t shard)
+bool apply_shard_known(struct apply *a, uint32_t shard)
 {
-    struct bytes value;
-    if (!rows_get(a->rows, TABLE_SYSTEM, &founding_key, &value)) {
-        return false;
-    }
-    Mq__Founding *f = mq__founding__unpack(&a->arena->allocator, value.size, value.data);
-    if (f == NULL) {
-        rows_fail(a->rows, a->arena->no_memory ? STATUS_NO_MEMORY : STATUS_CORRUPT);
-        return false;
-    }
-    for (size_t i = 0; i < f->n_shards; i++) {
-        if (f->shards[i]->shard == shard) {
-            return true;
-        }
-    }
-    return false;
+    const Mq__Founding *f = layout_get(a);
+    return f != NULL && layout_shard(f, shard) != NULL;
 }
 
-static void answer_user(struct apply *a, uint32_t shard, uint64_t generation)
+void apply_answer_user(struct apply *a, uint32_t shard, uint64_t generation)
 {
     a->user = (Mq__ResultUser)MQ__RESULT_USER__INIT;
     a->user.shard = shard;
@@ -78,7 +138,7 @@ enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c)
         (priority.size > 0 && !apply_name_ok(priority, NAME_MAX_BYTES))) {
         return apply_refuse(a, REFUSAL_ASSIGN_NAMES);
     }
-    if (!shard_known(a, c->shard)) {
+    if (!apply_shard_known(a, c->shard)) {
         return apply_refuse(a, REFUSAL_ASSIGN_SHARD);
     }
     struct key k = key_text(0, user);
@@ -87,7 +147,7 @@ enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c)
     if (rows_get(a->rows, TABLE_USER, &k, &value)) {
         rows_fail(a->rows, user_row_decode(value, &old));
         if (a->rows->failed == OK && old.shard != c->shard) {
-            answer_user(a, old.shard, 1);
+            apply_answer_user(a, old.shard, 1);
             return apply_refuse(a, REFUSAL_ASSIGNED_OTHERWISE);
         }
     } else if (a->author.kind == TLS_HOST) { /* it has reported the user (node/data/user_rule.h) */
@@ -99,7 +159,7 @@ enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c)
     struct user_row row = {.shard = c->shard, .flags = c->flags, .priority = priority};
     uint8_t bytes[512];
     rows_put(a->rows, TABLE_USER, &k, (struct bytes){bytes, user_row_encode(&row, bytes)});
-    answer_user(a, c->shard, 1);
+    apply_answer_user(a, c->shard, 1);
     return OK;
 }
 
@@ -124,10 +184,12 @@ enum status apply_owner_command(struct apply *a, const Mq__Owner *c)
             return apply_refuse(a, REFUSAL_OWNERS_FULL);
         }
         row.number = a->rows->system.next_owner++;
+        /* Other stores may have been homes before, and the gate must count on that. */
+        row.home = (struct home){.generation = c->arrives != 0, .arrived = c->arrives != 0};
     }
     row.generation = c->generation;
     row.site = site.size > 0 ? site : row.site;
     apply_owner_put(a, user, &row);
-    answer_user(a, a->shard, row.generation);
+    apply_answer_user(a, a->shard, row.generation);
     return OK;
 }

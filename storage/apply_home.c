@@ -70,6 +70,7 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store)
     if (apply_owner_get(a, user, &owner)) {
         struct home h = {.store = store,
                          .generation = owner.home.generation + 1,
+                         .arrived = owner.home.arrived && owner.home.store == 0,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
     }

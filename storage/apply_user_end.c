@@ -5,6 +5,8 @@
  *            stranger. A job removes mailboxes and dictionary entries; then the user is EMPTY
  *            -> in the directory: the user has no shard, and may get one again
  *            -> in the shard, `last`: the empty row goes
+ *   move     as remove, but the row keeps the next shard and the site of the home. That shard gets
+ *            the user before the directory names it. The feeds then report the mailboxes anew
  *   rename   in the shard: the row gets the new name. Mailboxes and entries name the user by number
  *            -> in the directory: the same
  *
@@ -19,6 +21,7 @@
 #include "storage/record_queue.h"
 
 #define STEP_MAILBOXES_MAX 64u
+#define MOVE_SILENT_MS     120000u
 #define DROP_ROWS          8u /* that a removed mailbox touches: itself, its user, jobs, sums */
 
 /* ---- who has left ---- */
@@ -62,6 +65,85 @@ enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, 
     return s == STATUS_NOT_FOUND ? OK : s;
 }
 
+/* ---- who may move ---- */
+
+/* The next shard takes the first store at the site of the home as the home, so there must be no
+ * second one. */
+static enum refusal mailbox_stays(struct apply *a, struct mailbox_row *m, uint32_t home,
+                                  uint32_t home_place)
+{
+    if (m->held_ms != 0 || (home != 0 && mailbox_cursor_find(m, home) == NULL)) {
+        return REFUSAL_MOVE_UNSETTLED;
+    }
+    for (unsigned i = 0; i < m->cursor_count; i++) {
+        const struct cursor_row *c = &m->cursors[i];
+        const struct store_row *store = rows_store_state(a->rows, c->store, false);
+        if (store == NULL || store->heard_ms + MOVE_SILENT_MS < a->rows->system.time_ms) {
+            return REFUSAL_MOVE_SILENT;
+        }
+        if (c->diverged > 0 ||
+            (c->store == home ? c->messages < m->current.messages : store->place == home_place)) {
+            return REFUSAL_MOVE_UNSETTLED;
+        }
+    }
+    return REFUSAL_NONE;
+}
+
+static bool seek_own(struct apply *a, enum table t, const struct key *from, struct bytes *out_key,
+                     struct bytes *out_value)
+{
+    return rows_seek(a->rows, t, key_bytes(from), out_key, out_value) && out_key->size > 4 &&
+           memcmp(out_key->data, from->data, 4) == 0;
+}
+
+/* A move forgets the record. So the record must have nothing that the feeds cannot report again. */
+static enum refusal user_stays(struct apply *a, const struct owner_row *owner, uint32_t home_place)
+{
+    struct key k = key_u32(owner->number);
+    struct bytes key, value;
+    struct mailbox_row m;
+    enum refusal why = owner->home.next != 0 || owner->home.mend != 0 ? REFUSAL_MOVE_UNSETTLED
+                       : seek_own(a, TABLE_DICT, &k, &key, &value)    ? REFUSAL_MOVE_ENTRIES
+                                                                      : REFUSAL_NONE;
+    while (why == REFUSAL_NONE && seek_own(a, TABLE_MAILBOX, &k, &key, &value)) {
+        rows_fail(a->rows, mailbox_row_decode(key, value, &m));
+        if (a->rows->failed != OK) {
+            break;
+        }
+        memcpy(k.data, key.data, key.size);
+        k.data[key.size] = 0;
+        k.size = key.size + 1;
+        why = mailbox_stays(a, &m, owner->home.store, home_place);
+    }
+    return why;
+}
+
+/* Answers where the user goes. A user who is going already keeps that way. */
+static enum status plan_move(struct apply *a, struct owner_row *row, uint32_t to)
+{
+    bool begins = row->stage == OWNER_LIVES;
+    const struct store_row *home =
+        row->home.store != 0 ? rows_store_state(a->rows, row->home.store, false) : NULL;
+    struct bytes from =
+        home != NULL ? (struct bytes){(const uint8_t *)home->site, home->site_size} : row->site;
+    char *site = arena_alloc(a->arena, from.size + 1);
+    if (site == NULL) {
+        rows_fail(a->rows, STATUS_NO_MEMORY);
+        return STATUS_NO_MEMORY;
+    }
+    memcpy(site, from.data, from.size);
+    site[from.size] = '\0';
+    enum refusal why = begins ? user_stays(a, row, home != NULL ? home->place : 0) : REFUSAL_NONE;
+    if (why != REFUSAL_NONE) {
+        return apply_refuse(a, why);
+    }
+    row->site = apply_text(site);
+    row->moves_to = begins ? to : row->moves_to;
+    apply_answer_user(a, row->moves_to, row->generation);
+    a->user.site = site;
+    return OK;
+}
+
 /* ---- commands ---- */
 
 static void set_stage(struct apply *a, const char *user, struct owner_row *row,
@@ -85,7 +167,15 @@ static enum status remove_from_directory(struct apply *a, const Mq__UserRemove *
     struct user_row row;
     if (rows_get(a->rows, TABLE_USER, &k, &value)) {
         rows_fail(a->rows, user_row_decode(value, &row));
-        if (a->rows->failed == OK && row.shard == c->shard) {
+        if (a->rows->failed != OK || row.shard != c->shard) {
+            return OK;
+        }
+        uint8_t bytes[512];
+        row.shard = c->to;
+        value = (struct bytes){bytes, user_row_encode(&row, bytes)};
+        if (c->to != 0 && apply_shard_known(a, c->to)) {
+            rows_put(a->rows, TABLE_USER, &k, value);
+        } else {
             rows_delete(a->rows, TABLE_USER, &k);
         }
     }
@@ -126,6 +216,10 @@ enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c)
     }
     if (!end) {
         return apply_refuse(a, REFUSAL_USER_BACK);
+    }
+    enum status s = c->to != 0 || row.moves_to != 0 ? plan_move(a, &row, c->to) : OK;
+    if (s != OK) {
+        return s;
     }
     if (row.stage == OWNER_LIVES && a->rows->failed == OK) {
         struct job_row j = {.kind = JOB_REMOVE_USER, .owner = row.number};

@@ -21,6 +21,7 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->since_ms = row->since_ms;
         h->mend = row->mend;
         h->mend_ms = row->mend_ms;
+        h->arrived = row->arrived;
     }
     return h;
 }

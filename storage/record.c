@@ -254,9 +254,11 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     w64(&p, r->home.since_ms);
     w8(&p, (uint8_t)r->site.size);
     wbytes(&p, r->site.data, r->site.size);
-    if (r->home.mend != 0) {
+    if (r->home.mend != 0 || r->moves_to != 0 || r->home.arrived) {
         w64(&p, r->home.mend_ms);
         w8(&p, r->home.mend);
+        w32(&p, r->moves_to);
+        w8(&p, r->home.arrived);
     }
     return (size_t)(p.at - out);
 }
@@ -277,6 +279,8 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->site = rbytes(&e, r8(&e));
     out_r->home.mend_ms = e.left > 0 ? r64(&e) : 0;
     out_r->home.mend = e.left > 0 ? r8(&e) : 0;
+    out_r->moves_to = e.left > 0 ? r32(&e) : 0;
+    out_r->home.arrived = e.left > 0 && r8(&e) != 0;
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
 }
 

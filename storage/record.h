@@ -176,6 +176,7 @@ struct home {
     uint64_t since_ms;
     uint8_t mend;     /* enum mend of proto/states.h */
     uint64_t mend_ms; /* when it was ordered */
+    bool arrived;     /* it was the home in the shard that the user had before */
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -190,8 +191,9 @@ struct owner_row {
     uint64_t generation;
     struct home home;
     struct bytes site; /* that the user's shard prefers; empty: not told */
+    uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (77u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (82u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */

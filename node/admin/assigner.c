@@ -14,6 +14,7 @@
 #include "node/data/shards.h"
 #include "node/loop.h"
 #include "node/self.h"
+#include "proto/unpack.h"
 #include "storage/record.h"
 
 #define ACTIVE_MAX    64u
@@ -30,6 +31,7 @@ enum step {
     STEP_NOTE,   /* in the directory */
     STEP_ASSIGNED,
     STEP_EMPTY,
+    STEP_ARRIVE, /* in the shard to which the user moves */
     STEP_UNLIST, /* in the directory */
     STEP_FORGET,
     STEP_REMOVED,
@@ -49,6 +51,8 @@ struct assignment {
     struct tls_identity asker;   /* TLS_NOBODY: this node resumes it */
     shard_id shard;
     enum step step;
+    shard_id moves_to;             /* 0: the user does not move */
+    char site[SITE_BYTES_MAX + 1]; /* of the home of a user who moves */
     bool submitted;
     uint64_t retry_ms;
 };
@@ -125,10 +129,11 @@ static struct block *pack(const struct assignment *t)
     Mq__UserRemove remove = MQ__USER_REMOVE__INIT;
     Mq__UserRename rename = MQ__USER_RENAME__INIT;
     char *user = (char *)(uintptr_t)t->user;
-    if (t->step == STEP_OWNER) {
+    if (t->step == STEP_OWNER || t->step == STEP_ARRIVE) {
         owner.user = user;
         owner.generation = 1;
-        owner.home = (char *)(uintptr_t)home_of(t);
+        owner.arrives = t->step == STEP_ARRIVE;
+        owner.home = (char *)(uintptr_t)(t->step == STEP_OWNER ? home_of(t) : t->site);
         command.body_case = MQ__COMMAND__BODY_OWNER;
         command.owner = &owner;
     } else if (t->step < STEP_ASSIGNED) {
@@ -142,6 +147,7 @@ static struct block *pack(const struct assignment *t)
         remove.user = user;
         remove.shard = t->shard;
         remove.left = t->left;
+        remove.to = t->moves_to;
         remove.last = t->step == STEP_FORGET;
         command.body_case = MQ__COMMAND__BODY_USER_REMOVE;
         command.user_remove = &remove;
@@ -151,11 +157,7 @@ static struct block *pack(const struct assignment *t)
         command.body_case = MQ__COMMAND__BODY_USER_RENAME;
         command.user_rename = &rename;
     }
-    struct block *b = block_new(mq__command__get_packed_size(&command));
-    if (b != NULL) {
-        mq__command__pack(&command, b->data);
-    }
-    return b;
+    return pack_block(&command.base);
 }
 
 static void next(struct assignment *t);
@@ -166,7 +168,9 @@ static void done(struct assignment *t)
         log_info("event=user.assigned user=%s shard=%u", t->user, t->shard);
     } else if (t->step == STEP_REMOVED) {
         log_info("event=user.removed user=%s shard=%u why=\"%s\"", t->user, t->shard,
-                 t->left ? "no mail since a month" : "by an administrator");
+                 t->moves_to != 0 ? "moved to another shard"
+                 : t->left        ? "no mail since a month"
+                                  : "by an administrator");
     } else {
         log_info("event=user.renamed user=%s to=%s shard=%u", t->user, t->to, t->shard);
     }
@@ -198,12 +202,31 @@ static const char *refusal_words(const struct assignment *t, const struct respon
                : "no such shard, or an impossible name";
 }
 
+/* The shard says where the user goes, also to a task that was resumed after a crash. */
+static bool learn_way(struct assignment *t, struct bytes result)
+{
+    Mq__Result *r = mq__result__unpack(NULL, result.size, result.data);
+    bool read = r != NULL, moves = read && r->body_case == MQ__RESULT__BODY_USER;
+    if (moves && r->user->shard != t->moves_to) {
+        answer(t, MQ__OUTCOME__OUTCOME_REFUSED, STATUS_CONFLICT,
+               "an earlier move or removal of this user is being finished. Try again");
+    }
+    t->moves_to = moves ? r->user->shard : 0;
+    snprintf(t->site, sizeof(t->site), "%s", moves ? r->user->site : "");
+    mq__result__free_unpacked(r, NULL);
+    return read;
+}
+
 static void on_step(struct request *own, const struct response *response)
 {
     struct assignment *t = own->arg;
     t->submitted = false;
-    if (response->outcome == MQ__OUTCOME__OUTCOME_APPLIED) {
+    bool shard_is_gone =
+        response->status == STATUS_NO_SHARD && (t->step == STEP_ARRIVE || t->step == STEP_FORGET);
+    if (shard_is_gone || (response->outcome == MQ__OUTCOME__OUTCOME_APPLIED &&
+                          (t->step != STEP_EMPTY || learn_way(t, response->payload)))) {
         t->step++;
+        t->step += t->step == STEP_ARRIVE && t->moves_to == 0;
         t->retry_ms = 0;
         if (t->step == STEP_ASSIGNED || t->step == STEP_REMOVED || t->step == STEP_RENAMED) {
             done(t);
@@ -226,7 +249,9 @@ static void next(struct assignment *t)
     struct request *own =
         b == NULL ? NULL
                   : request_new_own(s, MQ__OP__OP_SUBMIT,
-                                    in_directory(t->step) ? SHARD_DIRECTORY : t->shard,
+                                    in_directory(t->step)    ? SHARD_DIRECTORY
+                                    : t->step == STEP_ARRIVE ? t->moves_to
+                                                             : t->shard,
                                     (struct bytes){b->data, b->size}, now + STEP_MS, on_step, t);
     block_unref(b);
     if (own == NULL) {
@@ -327,8 +352,13 @@ static struct assignment *change(struct request *r, const char *user, shard_id s
 
 void user_remove_start(struct request *r, const Mq__AdminUserRemove *m)
 {
+    if (m->to != 0 && (m->to == m->shard || shards_record(r->service->shards, m->to) == NULL)) {
+        request_refuse(r, STATUS_INVALID, "a user can move only to another shard that exists");
+        return;
+    }
     struct assignment *t = change(r, m->user, m->shard, STEP_EMPTY);
     if (t != NULL) {
+        t->moves_to = m->to;
         next(t);
     }
 }

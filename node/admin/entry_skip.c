@@ -112,7 +112,8 @@ static void rail_of_others(struct plan *p, const struct admin *admin, const stru
     for (uint32_t i = 0; i < o->members_n; i++) {
         const struct shard_member *m = &o->members[i];
         const Mq__ReplicaView *r = view_replica(admin->views, m->node, o->shard);
-        const char *name = founding_find_node(admin->self->founding, m->node)->name;
+        const struct founding_node *node = founding_find_node(admin->self->founding, m->node);
+        const char *name = node != NULL ? node->name : "a removed node";
         if (m->node == admin->self->me->node ||
             (m->role == ROLE_WITNESS && o->shard != SHARD_DIRECTORY)) {
             continue;

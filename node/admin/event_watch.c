@@ -153,11 +153,11 @@ static void peers_look(struct event_watch *w, const struct admin *admin)
         }
         *up = l->up;
         if (l->up) {
-            events_add(admin->self->events, "MQ-EVENT-PEER-HEARD", EVENT_OK, l->to->name, NULL,
-                       "connected to %s", l->to->name);
+            events_add(admin->self->events, "MQ-EVENT-PEER-HEARD", EVENT_OK, l->to.name, NULL,
+                       "connected to %s", l->to.name);
         } else {
-            events_add(admin->self->events, "MQ-EVENT-PEER-LOST", EVENT_YELLOW, l->to->name, NULL,
-                       "lost %s: %.150s", l->to->name, l->text[0] != '\0' ? l->text : "closed");
+            events_add(admin->self->events, "MQ-EVENT-PEER-LOST", EVENT_YELLOW, l->to.name, NULL,
+                       "lost %s: %.150s", l->to.name, l->text[0] != '\0' ? l->text : "closed");
         }
     }
 }

@@ -99,7 +99,7 @@ static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
     n->up_ms = last->up_ms;
     n->stall_ms = last->stall_ms;
     n->stall_age_ms = last->stalled ? older(last->stall_age_ms, age) : AGE_UNKNOWN;
-    n->state = last->state <= NODE_UNFOUNDED ? (enum node_state)last->state : NODE_UNFOUNDED;
+    n->state = last->state <= NODE_EMPTIED ? (enum node_state)last->state : NODE_UNFOUNDED;
     snprintf(n->details, sizeof(n->details), "%s", last->details);
     n->disk_free_bytes = last->disk_free_bytes;
     n->disk_total_bytes = last->disk_total_bytes;
@@ -118,6 +118,9 @@ static void see_nodes(struct build *b, const Mq__NodeView *own)
         struct observed_node *n = &b->o->nodes[i];
         n->node = f->nodes[i].node;
         n->role = f->nodes[i].role;
+        n->joining = f->nodes[i].joining;
+        n->duty = (enum duty)f->message->nodes[i]->duty;
+        n->until_ms = f->message->nodes[i]->until_ms;
         snprintf(n->name, sizeof(n->name), "%s", f->nodes[i].name);
         snprintf(n->site, sizeof(n->site), "%s", f->nodes[i].site);
         b->o->self = n->node == b->admin->self->me->node ? i : b->o->self;
@@ -129,31 +132,11 @@ static void see_nodes(struct build *b, const Mq__NodeView *own)
 
 /* ---- shards ---- */
 
-static const Mq__ShardView *shard_of(const Mq__NodeView *v, shard_id shard)
-{
-    for (size_t i = 0; v != NULL && i < v->n_shards; i++) {
-        if (v->shards[i]->shard == shard) {
-            return v->shards[i];
-        }
-    }
-    return NULL;
-}
-
-static const Mq__ReplicaView *replica_of(const Mq__ShardView *s, node_id node)
-{
-    for (size_t i = 0; s != NULL && i < s->n_replicas; i++) {
-        if (s->replicas[i]->node == node) {
-            return s->replicas[i];
-        }
-    }
-    return NULL;
-}
-
 /* What the node says of its own copy, and of the leader that it follows. */
 static void see_replica(const struct build *b, shard_id shard, struct observed_replica *r)
 {
-    const Mq__ShardView *said = shard_of(b->words[r->place], shard);
-    const Mq__ReplicaView *own = replica_of(said, b->o->nodes[r->place].node);
+    const Mq__ShardView *said = view_shard_of(b->words[r->place], shard);
+    const Mq__ReplicaView *own = view_replica_of(said, b->o->nodes[r->place].node);
     r->follows = -1;
     r->leader_age_ms = r->contact_age_ms = AGE_UNKNOWN;
     if (own == NULL) {
@@ -173,7 +156,7 @@ static void see_replica(const struct build *b, shard_id shard, struct observed_r
     if (own->digest.len == sizeof(r->digest)) {
         memcpy(r->digest, own->digest.data, sizeof(r->digest));
     }
-    const Mq__ReplicaView *leader = said->leader_known ? replica_of(said, said->leader) : NULL;
+    const Mq__ReplicaView *leader = said->leader_known ? view_replica_of(said, said->leader) : NULL;
     if (!r->leads && leader != NULL && leader->known) {
         r->follows = place_of(b, said->leader);
         r->leader_age_ms = older(leader->age_ms, b->o->nodes[r->place].said_age_ms);
@@ -186,7 +169,7 @@ static void see_why(const struct build *b, struct observed_shard *s)
     const Mq__NodeView *v = s->before == (int)b->o->self
                                 ? b->words[s->before]
                                 : view_last(b->admin->views, b->o->nodes[s->before].node);
-    const Mq__ShardView *said = shard_of(v, s->shard);
+    const Mq__ShardView *said = view_shard_of(v, s->shard);
     if (said != NULL && said->handed_to == b->o->nodes[s->leader].node) {
         s->why =
             said->handed_why < HANDOVER_COUNT ? (enum handover)said->handed_why : HANDOVER_NONE;
@@ -196,7 +179,8 @@ static void see_why(const struct build *b, struct observed_shard *s)
 /* What the leader says of the other copies, and of its lead. */
 static void see_leader(const struct build *b, struct observed_shard *s)
 {
-    const Mq__ShardView *said = s->leader >= 0 ? shard_of(b->words[s->leader], s->shard) : NULL;
+    const Mq__ShardView *said =
+        s->leader >= 0 ? view_shard_of(b->words[s->leader], s->shard) : NULL;
     s->before = s->lost = -1;
     if (said == NULL || s->leader_hearsay) {
         return;
@@ -206,6 +190,7 @@ static void see_leader(const struct build *b, struct observed_shard *s)
     s->led_ms = older(said->led_ms, age);
     s->quiet_ms = said->quiet_ms;
     s->protects = said->protects;
+    s->durability = (enum durability_state)said->durability_state;
     s->held_mailboxes = said->held_mailboxes;
     s->held_messages = said->held_messages;
     if (said->full_table != NULL && said->full_table->table < SHARE_TABLES) {
@@ -225,7 +210,7 @@ static void see_leader(const struct build *b, struct observed_shard *s)
     }
     for (unsigned i = 0; i < s->replicas_n; i++) {
         struct observed_replica *r = &s->replicas[i];
-        const Mq__ReplicaView *v = replica_of(said, b->o->nodes[r->place].node);
+        const Mq__ReplicaView *v = view_replica_of(said, b->o->nodes[r->place].node);
         if (v == NULL || (int)r->place == s->leader) {
             continue;
         }
@@ -237,6 +222,36 @@ static void see_leader(const struct build *b, struct observed_shard *s)
         r->lag_bytes = v->lag_bytes;
         r->lag_slope_known = v->lag_slope_known;
         r->lag_slope_us = v->lag_slope_us;
+    }
+}
+
+/* Who votes, as the replica with the longest log has it. A replaced replica that still has its vote
+ * counts as a voter on that node, which is not in order. */
+static void see_votes(const struct build *b, struct observed_shard *s)
+{
+    const struct observed_replica *best = NULL;
+    for (unsigned i = 0; i < s->replicas_n; i++) {
+        const struct observed_replica *r = &s->replicas[i];
+        if (r->known && r->state == SHARD_RUNNING &&
+            r->last_index > (best != NULL ? best->last_index : 0)) {
+            best = r;
+        }
+    }
+    if (best == NULL || b->admin->self->founding->message->version == 0) {
+        return;
+    }
+    const Mq__ShardView *said = view_shard_of(b->words[best->place], s->shard);
+    for (unsigned i = 0; i < s->replicas_n; i++) {
+        struct observed_replica *r = &s->replicas[i];
+        node_id node = b->o->nodes[r->place].node;
+        r->voter = false;
+        for (size_t k = 0; k < said->n_replicas; k++) {
+            r->voter |= said->replicas[k]->node == node && said->replicas[k]->voter;
+        }
+        if (r->voter && !view_replica_of(said, node)->voter && r->state == SHARD_RUNNING) {
+            r->state = SHARD_INSTALLING;
+        }
+        b->o->nodes[r->place].voteless |= s->shard == SHARD_DIRECTORY && !r->voter;
     }
 }
 
@@ -256,11 +271,12 @@ static void see_shard(const struct build *b, const Mq__FoundingShard *record,
             r->place = (unsigned)place;
             r->voter = b->o->nodes[place].role != ROLE_STANDBY;
             see_replica(b, s->shard, r);
-            const Mq__ShardView *said = shard_of(b->words[place], s->shard);
+            const Mq__ShardView *said = view_shard_of(b->words[place], s->shard);
             s->changes_hands |=
                 said != NULL && said->handed_to != 0 && said->handed_age_ms <= SAID_MS_MAX;
         }
     }
+    see_votes(b, s);
     observation_leader(b->o, s);
     see_leader(b, s);
 }
@@ -288,7 +304,7 @@ enum status observe(const struct admin *admin, const Mq__NodeView *own, bool quo
     size_t shards = m->n_shards < SHARDS_MAX ? m->n_shards : SHARDS_MAX;
     *out_o = (struct observation){
         .founded = admin->self->data->founded,
-        .replaced = admin->founder->replaced,
+        .replaced = admin->founder->replaced || admin->self->me->joined != 0,
         .running_ms = began_ms != 0 ? clock_monotonic_ms(&clock_system) - began_ms : 0,
         .quorum = quorum,
         .local = local,

@@ -54,7 +54,6 @@ static void own_replica(struct shard_item *item, Mq__ReplicaView *r, node_id sel
     struct shard_view *v = &item->v;
     r->node = self;
     r->replica = v->replica;
-    r->voter = true;
     r->term = v->term;
     r->last_index = v->last_index;
     r->first_index = v->first_index;
@@ -76,6 +75,7 @@ static void peer_replica(const struct shard_peer_view *p, Mq__ReplicaView *r)
     r->node = p->node;
     r->replica = p->replica;
     r->voter = p->voter;
+    r->pending = p->pending;
     r->known = p->contact_known;
     r->age_ms = p->contact_age_ms;
     r->lag_known = p->match_known;
@@ -124,23 +124,23 @@ static void add_shard(void *arg, struct shard *s)
     if (v->role == ENGINE_LEADER) {
         item->view.writes_total = v->writes_total;
         item->view.protects = v->protects;
+        item->view.durability_state = v->durability;
         item->view.reads_total = v->reads_total;
         item->view.write_p99_us =
             latency_percentile_us(&from->shards->by_id[v->shard].writes, o->now_ms, 99);
     }
-    for (uint32_t i = 0; i < v->peers_n && i < MEMBERS_MAX; i++) {
-        Mq__ReplicaView *r = &item->replicas[item->view.n_replicas];
-        mq__replica_view__init(r);
-        if (v->peers[i].node == from->self->me->node) {
-            continue; /* own_replica() adds it below */
+    mq__replica_view__init(&item->replicas[0]);
+    own_replica(item, &item->replicas[0], from->self->me->node);
+    item->pointers[item->view.n_replicas++] = &item->replicas[0];
+    for (uint32_t i = 0; i < v->peers_n; i++) {
+        if (v->peers[i].replica == v->replica) {
+            item->replicas[0].voter = v->peers[i].voter;
+            item->replicas[0].pending = v->peers[i].pending;
+            continue;
         }
-        peer_replica(&v->peers[i], r);
-        item->pointers[item->view.n_replicas++] = r;
-    }
-    if (item->view.n_replicas < MEMBERS_MAX) {
         Mq__ReplicaView *r = &item->replicas[item->view.n_replicas];
         mq__replica_view__init(r);
-        own_replica(item, r, from->self->me->node);
+        peer_replica(&v->peers[i], r);
         item->pointers[item->view.n_replicas++] = r;
     }
     item->view.replicas = item->pointers;
@@ -225,7 +225,13 @@ static void fill_node(struct own *o)
     v->incarnation = self->data->incarnation;
     v->certificate_expires_ms = tls_context_identity(self->tls)->expires_ms;
     v->reload_refused = from->certificates->refused;
-    v->state = self->stopping ? NODE_STOPPING : self->data->founded ? NODE_RUNNING : NODE_UNFOUNDED;
+    v->state = self->stopping            ? NODE_STOPPING
+               : self->data->founded     ? NODE_RUNNING
+               : from->founder->replaced ? NODE_EMPTIED
+                                         : NODE_UNFOUNDED;
+    v->layout = self->founding->message->version;
+    v->blank_disk = self->data->founded ? 0 : self->data->disk_id;
+    v->noticed = from->noticed;
     v->details = self->data->founded ? v->details : from->founder->text;
     v->up_ms = o->now_ms - from->started_ms;
     v->stalled = from->stall_end_ms != 0;
@@ -268,6 +274,14 @@ struct block *own_view_pack(struct own_view *own_view)
     }
     free(o->items);
     return b;
+}
+
+Mq__NodeView *own_view_new(struct own_view *v)
+{
+    struct block *b = own_view_pack(v);
+    Mq__NodeView *view = b != NULL ? mq__node_view__unpack(NULL, b->size, b->data) : NULL;
+    block_unref(b);
+    return view;
 }
 
 /* ---- disk ---- */

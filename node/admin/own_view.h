@@ -8,6 +8,7 @@
 
 #include "base/buffer.h"
 #include "base/executor.h"
+#include "proto/api.pb-c.h"
 
 struct certificates;
 struct founder;
@@ -38,10 +39,13 @@ struct own_view {
     struct job disk_job;
     bool disk_running;
     uint64_t disk_free_bytes, disk_total_bytes, work_free_bytes, work_total_bytes;
+    uint32_t noticed; /* the severity that notify_command got last (notifier.h) */
 };
 
 void own_view_tick(struct own_view *v, uint64_t now_ms);
 /* As of now, packed into a new block. NULL without memory. */
 struct block *own_view_pack(struct own_view *v);
+/* The same, decoded. The caller frees it. */
+Mq__NodeView *own_view_new(struct own_view *v);
 
 #endif

@@ -23,6 +23,7 @@
 #include "node/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
+#include "proto/words.h"
 
 #define QUORUM_MS_MAX 2000u
 
@@ -70,26 +71,6 @@ static const Mq__NodeView *said_by(const struct build *b, node_id node, uint64_t
     return view_find(b->admin->views, node, out_age_ms);
 }
 
-static const Mq__ShardView *shard_of(const Mq__NodeView *v, uint32_t shard)
-{
-    for (size_t i = 0; v != NULL && i < v->n_shards; i++) {
-        if (v->shards[i]->shard == shard) {
-            return v->shards[i];
-        }
-    }
-    return NULL;
-}
-
-static const Mq__ReplicaView *replica_of(const Mq__ShardView *s, uint32_t node)
-{
-    for (size_t i = 0; s != NULL && i < s->n_replicas; i++) {
-        if (s->replicas[i]->node == node) {
-            return s->replicas[i];
-        }
-    }
-    return NULL;
-}
-
 static void add_node(struct build *b, const struct founding_node *f)
 {
     uint64_t age;
@@ -122,8 +103,8 @@ static const Mq__ShardView *leader_view(const struct build *b, const Mq__Foundin
     for (size_t i = 0; i < record->n_members; i++) {
         uint64_t age;
         const Mq__ShardView *s =
-            shard_of(said_by(b, record->members[i]->node, &age), record->shard);
-        const Mq__ReplicaView *r = replica_of(s, record->members[i]->node);
+            view_shard_of(said_by(b, record->members[i]->node, &age), record->shard);
+        const Mq__ReplicaView *r = view_replica_of(s, record->members[i]->node);
         if (r != NULL && r->leads && (best == NULL || s->term > best->term)) {
             best = s;
             *out_node = record->members[i]->node;
@@ -133,19 +114,13 @@ static const Mq__ShardView *leader_view(const struct build *b, const Mq__Foundin
     return best;
 }
 
-static bool member_votes(const struct admin *admin, const Mq__FoundingMember *m)
-{
-    const struct founding_node *f = founding_find_node(admin->self->founding, m->node);
-    return f != NULL && f->role != ROLE_STANDBY;
-}
-
 static void add_replica(const struct build *b, struct shard_row *row, const Mq__FoundingMember *m,
-                        const Mq__ShardView *leader)
+                        const Mq__ShardView *leader, const struct observed_replica *seen)
 {
     uint64_t age;
     const Mq__ReplicaView *own =
-        replica_of(shard_of(said_by(b, m->node, &age), row->view.shard), m->node);
-    const Mq__ReplicaView *lag = replica_of(leader, m->node);
+        view_replica_of(view_shard_of(said_by(b, m->node, &age), row->view.shard), m->node);
+    const Mq__ReplicaView *lag = view_replica_of(leader, m->node);
     Mq__ReplicaView *v = &row->replicas[row->view.n_replicas];
     mq__replica_view__init(v);
     if (own != NULL) {
@@ -155,10 +130,11 @@ static void add_replica(const struct build *b, struct shard_row *row, const Mq__
     v->replica = m->replica;
     v->known = own != NULL;
     v->age_ms = age;
-    v->voter = member_votes(b->admin, m); /* also if no leader speaks of it */
+    v->voter = seen->voter;
+    v->state = own != NULL ? seen->state : v->state;
+    v->pending = lag == NULL || lag->pending;
     v->lag_known = lag != NULL && lag->lag_known;
     if (v->lag_known) {
-        v->voter = lag->voter;
         v->match_index = lag->match_index;
         v->lag_entries = lag->lag_entries;
         v->lag_bytes = lag->lag_bytes;
@@ -178,7 +154,6 @@ static void add_shard(struct build *b, const Mq__FoundingShard *record,
     struct shard_row *row = &b->shards[b->view.n_shards];
     uint32_t node = 0;
     uint64_t age = UINT64_MAX;
-    static char majority[] = "majority";
     const Mq__ShardView *leader = seen->leader_hearsay ? NULL : leader_view(b, record, &node, &age);
     mq__shard_view__init(&row->view);
     row->view.shard = record->shard;
@@ -196,14 +171,15 @@ static void add_shard(struct build *b, const Mq__FoundingShard *record,
     }
     row->view.n_preference = record->n_preference;
     row->view.preference = record->preference;
-    row->view.durability = majority;
+    row->view.durability =
+        (char *)(uintptr_t)words_durability(seen->durability == DURABILITY_CROSS_SITE);
     row->view.age_ms = age;
     row->view.replicas = row->pointers;
     row->view.n_sites = leader != NULL ? leader->n_sites : 0;
     row->view.sites = leader != NULL ? leader->sites : NULL;
     row->view.sites_known = leader != NULL && leader->sites_known;
     for (size_t i = 0; i < record->n_members && i < MEMBERS_MAX; i++) {
-        add_replica(b, row, record->members[i], leader);
+        add_replica(b, row, record->members[i], leader, &seen->replicas[i]);
     }
     b->shard_pointers[b->view.n_shards++] = &row->view;
 }
@@ -276,10 +252,8 @@ static void fill(struct build *b, uint64_t quorum_ms)
 
 static enum status look(struct build *b, bool quorum, bool local)
 {
-    struct block *own = own_view_pack(b->admin->own_view);
     b->shards = calloc(SHARDS_MAX, sizeof(*b->shards));
-    b->own = own != NULL ? mq__node_view__unpack(NULL, own->size, own->data) : NULL;
-    block_unref(own);
+    b->own = own_view_new(b->admin->own_view);
     say_text(b, quorum, local);
     return b->shards != NULL && b->own != NULL
                ? observe(b->admin, b->own, quorum, local, b->text, &b->seen)

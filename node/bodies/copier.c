@@ -426,6 +426,7 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         forget_state(c, u);
         wake(c, u);
     }
+    c->held_messages += user_record_is_new(result);
     c->settled = u->state == COPY_IDLE && u->copied_ms != 0 &&
                  (u->held || now_ms(c) >= u->copied_ms + COPIER_SETTLE_MS);
     for (size_t i = 0; i < result->n_mailboxes; i++) {

@@ -306,6 +306,7 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         s->diverged = true;
         s->end = MAIL_END_DONE;
     }
+    s->scan.held = s->scan.held || user_record_is_new(result);
     s->moved = result->home != NULL && result->home->generation > 1;
     /* Nothing is mended before the probe has shown that these are not the files of the home. */
     if (mend_follow(&s->mend, result->home) || !uuid_zero(&s->probe)) {

@@ -5,6 +5,8 @@
 
 #include "node/local/ask.h"
 
+#define NEW_MS 600000u
+
 static void on_answer(struct client_request *request);
 
 /* last: the page before; NULL: this is the first. */
@@ -28,7 +30,7 @@ static enum status ask_page(struct user_record *r, const Mq__QueryResult *last)
         q.mailboxes = &boxes;
     }
     buffer_clear(&r->question);
-    enum status s = ask_pack(&q.base, &r->question);
+    enum status s = pack_append(&q.base, &r->question);
     memset(&r->request, 0, sizeof(r->request));
     mq__request_header__init(&r->request.header);
     r->request.header.op = MQ__OP__OP_QUERY;
@@ -90,7 +92,7 @@ enum status user_record_confirm(struct uplink *uplink, Mq__HomeConfirm *m,
     mq__request_header__init(&request->header);
     request->header.op = MQ__OP__OP_SUBMIT;
     request->header.user = m->user;
-    enum status s = ask_pack(&c.base, &packed);
+    enum status s = pack_append(&c.base, &packed);
     request->payload = (struct bytes){packed.data, packed.size};
     s = s == OK ? uplink_submit(uplink, request) : s;
     buffer_deinit(&packed);
@@ -105,4 +107,9 @@ const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store
         }
     }
     return NULL;
+}
+
+bool user_record_is_new(const Mq__QueryResult *r)
+{
+    return r->home != NULL && r->home->arrived && r->applied_ms < r->home->since_ms + NEW_MS;
 }

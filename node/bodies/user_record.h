@@ -35,5 +35,8 @@ enum status user_record_confirm(struct uplink *uplink, Mq__HomeConfirm *m,
                                 struct client_request *request);
 /* The row of a store that has the mailbox now, or NULL. */
 const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store);
+/* True while the record of a user who has come from another shard is new. It cannot show yet that
+ * the home has lost mail, so nothing is deleted at the copy. */
+bool user_record_is_new(const Mq__QueryResult *r);
 
 #endif

@@ -118,6 +118,8 @@ static void fill_identity(const struct data_directory *d, struct record_file *r)
         record_file_put(r, "inode_born_ns", "%" PRIu64, d->born_ns);
     }
     record_file_put(r, "founded", "%d", d->founded ? 1 : 0);
+    record_file_put(r, "disk", "%" PRIu64, d->disk_id);
+    record_file_put(r, "joined", "%" PRIu64, d->joined);
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
         if (d->born[i]) {
             record_file_put(r, "born", "%u", i);
@@ -194,7 +196,7 @@ static enum status compare_identity(struct data_directory *d, const struct recor
             e, STATUS_WRONG_NODE,
             "%s is a copy: its identity was written %s. A copied or restored state may have "
             "forgotten votes and acknowledged writes. What to do: start from the original "
-            "directory. If it is lost, this node needs member replace (a later release)",
+            "directory. If it is lost, this node needs clusterctl member replace",
             d->path, machine ? "in another directory" : "on another machine");
     }
     return OK;
@@ -204,6 +206,8 @@ static void read_state(struct data_directory *d, const struct record_file *r)
 {
     uint64_t v;
     d->founded = record_file_find_u64(r, "founded", 0, &v) && v == 1;
+    (void)record_file_find_u64(r, "disk", 0, &d->disk_id);
+    (void)record_file_find_u64(r, "joined", 0, &d->joined);
     for (unsigned i = 0; record_file_find_u64(r, "born", i, &v); i++) {
         if (v < SHARDS_MAX) {
             d->born[v] = true;
@@ -289,7 +293,7 @@ static enum status raise_incarnation(struct data_directory *d, struct random *ra
         return s == STATUS_NOT_FOUND
                    ? error_set(e, STATUS_CORRUPT,
                                "%s is missing. What to do: put it back. If it is lost, this node "
-                               "needs member replace (a later release)",
+                               "needs clusterctl member replace",
                                path)
                    : s;
     }
@@ -316,6 +320,7 @@ enum status data_directory_open(struct data_directory *d, const struct data_dire
     d->cluster = o->cluster;
     d->founding = o->founding;
     d->node = o->node;
+    d->disk_id = random_u64(o->random) | 1;
     *out_message_id = "MQ-DATA-IO";
     enum status s = make_directories(d, e);
     if (s == OK) {

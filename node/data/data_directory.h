@@ -7,6 +7,7 @@
  *   DATA/incarnation   counter, nonce, nonce before: written durably at every start
  *   DATA/peers         founders that this node has seen founded. A node whose disk was replaced
  *                      learns from it that it was founded before
+ *   DATA/layout        the newest nodes and shards (layout.h)
  *   DATA/log/          raft/log            DATA/shards/<id>/  storage
  *
  * Opening blocks and runs before the loop. Each refusal says what to do; docs/messages.md has the
@@ -49,6 +50,8 @@ struct data_directory {
     bool fresh;       /* made by this start */
     /* I1 */
     bool founded;
+    uint64_t disk_id;               /* random, drawn when the directory was made */
+    uint64_t joined;                /* FoundingNode.joined when it was founded */
     bool born[SHARDS_MAX];          /* by shard id; larger ids are never founded here */
     bool acquainted[NODES_MAX + 1]; /* founders that were seen founded */
     /* I2 */

@@ -46,18 +46,19 @@ void founder_init(struct founder *f, struct self *self, struct shards *shards)
 static void decide(struct founder *f)
 {
     struct self *self = f->self;
-    char text[256];
-    if (f->decided) {
+    char text[sizeof(f->text)];
+    if (self->data->founded) {
         return;
     }
-    enum founding_verdict v =
-        founding_decide(self->founding, self->me->node, f->greetings, text, sizeof(text));
+    enum founding_verdict v = founding_decide(self->founding, self->me->node, self->data->disk_id,
+                                              f->greetings, text, sizeof(text));
     bool changed = strcmp(text, f->text) != 0;
     memcpy(f->text, text, sizeof(f->text));
     f->replaced = v == FOUNDING_REPLACED;
     if (v == FOUNDING_FOUND) {
         f->decided = true;
         self->data->founded = true;
+        self->data->joined = self->me->joined;
         data_directory_save(self->data, executor_threads_executor(self->loop->threads));
     } else if (changed && v == FOUNDING_REPLACED) {
         log_warn("event=founding.refused message=MQ-FOUND-REPLACED node=%s text=\"%s\"",
@@ -69,11 +70,13 @@ static void decide(struct founder *f)
 
 void founder_start(struct founder *f)
 {
-    if (f->self->data->founded) {
+    /* With a layout from before it joined, the node would take the replica ids of its
+     * predecessor. */
+    if (!f->self->data->founded) {
+        decide(f);
+    } else if (!f->decided && f->self->me->joined == f->self->data->joined) {
         f->decided = f->self->founded = true;
         begin(f);
-    } else {
-        decide(f);
     }
 }
 

@@ -16,12 +16,12 @@ struct founder {
     bool decided;      /* "founded" is on its way to the disk, or there */
     bool replaced;     /* blank, and others have seen this node with data */
     uint64_t began_ms; /* when the shards were started */
-    char text[256];
+    char text[296];
     uint64_t reported_ms;
 };
 
 void founder_init(struct founder *f, struct self *self, struct shards *shards);
-/* Starts the shards of a founded node; a blank one begins to wait. */
+/* Starts the shards of a founded node; a blank one begins to wait. Again after each new layout. */
 void founder_start(struct founder *f);
 /* Another node has greeted. blank: that node is not founded yet. knows_us: it has seen this node
  * founded. */

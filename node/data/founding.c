@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/disk.h"
 #include "node/config.h"
+#include "proto/unpack.h"
 
 static bool name_ok(const char *name)
 {
@@ -27,7 +28,7 @@ static enum status check_nodes(const Mq__Founding *m, struct error *e)
     for (size_t i = 0; i < m->n_nodes; i++) {
         const Mq__FoundingNode *n = m->nodes[i];
         if (n->node == 0 || n->node > NODES_MAX || !name_ok(n->name) || !name_ok(n->site) ||
-            n->role > ROLE_STANDBY ||
+            n->role > ROLE_STANDBY || n->duty > DUTY_LEAVES ||
             strlen(n->address) >= sizeof(((struct founding_node *)0)->address) ||
             !address_split(n->address, host, sizeof(host), port, sizeof(port))) {
             return error_set(e, STATUS_INVALID,
@@ -42,19 +43,10 @@ static enum status check_nodes(const Mq__Founding *m, struct error *e)
     return OK;
 }
 
-static const Mq__FoundingNode *node_of(const Mq__Founding *m, uint32_t node)
-{
-    for (size_t i = 0; i < m->n_nodes; i++) {
-        if (m->nodes[i]->node == node) {
-            return m->nodes[i];
-        }
-    }
-    return NULL;
-}
-
 static enum status check_shard(const Mq__Founding *m, const Mq__FoundingShard *s, struct error *e)
 {
-    if (s->shard >= SHARDS_MAX || !name_ok(s->name) || s->epoch_number == 0 || s->epoch_id == 0) {
+    if (s->shard >= SHARDS_MAX || !name_ok(s->name) || s->epoch_number == 0 || s->epoch_id == 0 ||
+        (s->seed != NULL && s->seed->digest.len != 16)) {
         return error_set(e, STATUS_INVALID, "shard %u has an impossible id, name or epoch",
                          s->shard);
     }
@@ -68,7 +60,7 @@ static enum status check_shard(const Mq__Founding *m, const Mq__FoundingShard *s
         }
     }
     for (size_t i = 0; i < s->n_members; i++) {
-        if (node_of(m, s->members[i]->node) == NULL || s->members[i]->replica == 0) {
+        if (layout_node(m, s->members[i]->node) == NULL || s->members[i]->replica == 0) {
             return error_set(e, STATUS_INVALID,
                              "shard %s has a member that is no node, or without replica id",
                              s->name);
@@ -107,22 +99,52 @@ enum status founding_check(const Mq__Founding *m, struct error *e)
                                  : s;
 }
 
-static enum status pack_command(Mq__Founding *m, struct block **out_block)
+/* True when the name is that of a witness, or of no node and of a former witness. */
+static bool names_witness(const Mq__Founding *m, const char *name)
 {
-    Mq__Command command = MQ__COMMAND__INIT;
-    command.body_case = MQ__COMMAND__BODY_FOUNDING;
-    command.founding = m;
-    struct block *b = block_new(mq__command__get_packed_size(&command));
-    if (b == NULL) {
-        return STATUS_NO_MEMORY;
+    for (size_t i = 0; i < m->n_nodes; i++) {
+        if (strcmp(m->nodes[i]->name, name) == 0) {
+            return m->nodes[i]->role == ROLE_WITNESS;
+        }
     }
-    mq__command__pack(&command, b->data);
-    *out_block = b;
-    return OK;
+    for (size_t i = 0; i < m->n_former_witnesses; i++) {
+        if (strcmp(m->former_witnesses[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
-static void copy_out(struct founding *f, Mq__Founding *m)
+/* The certificate of a witness must never count as that of a data node, which may fetch copies. */
+enum status founding_check_next(const Mq__Founding *before, const Mq__Founding *m, struct error *e)
 {
+    if (!binary_equal(before->cluster_id, m->cluster_id) ||
+        !binary_equal(before->founding_id, m->founding_id) ||
+        !binary_equal(before->restored_from, m->restored_from) || before->log_key != m->log_key) {
+        return error_set(e, STATUS_INVALID, "the layout is that of another cluster");
+    }
+    for (size_t i = 0; i < before->n_nodes + before->n_former_witnesses; i++) {
+        const char *name = i < before->n_nodes ? before->nodes[i]->name
+                                               : before->former_witnesses[i - before->n_nodes];
+        if (names_witness(before, name) && !names_witness(m, name)) {
+            return error_set(e, STATUS_INVALID, "%s was a witness. Give the new node another name",
+                             name);
+        }
+    }
+    return founding_check(m, e);
+}
+
+enum status founding_init(struct founding *f, Mq__Founding *m, struct error *e)
+{
+    memset(f, 0, sizeof(*f));
+    enum status s = founding_check(m, e);
+    if (s != OK) {
+        return s;
+    }
+    f->encoded = pack_block(&m->base);
+    if (f->encoded == NULL) {
+        return error_set(e, STATUS_NO_MEMORY, "out of memory");
+    }
     memcpy(f->cluster.bytes, m->cluster_id.data, 16);
     memcpy(f->id.bytes, m->founding_id.data, 16);
     snprintf(f->cluster_name, sizeof(f->cluster_name), "%s", m->cluster_name);
@@ -131,11 +153,16 @@ static void copy_out(struct founding *f, Mq__Founding *m)
         struct founding_node *n = &f->nodes[i];
         n->node = m->nodes[i]->node;
         n->role = (enum node_role)m->nodes[i]->role;
+        n->joined = m->nodes[i]->joined;
+        n->disk = m->nodes[i]->disk;
+        n->issued_ms = m->nodes[i]->issued_ms;
+        n->joining = m->nodes[i]->joining;
         snprintf(n->name, sizeof(n->name), "%s", m->nodes[i]->name);
         snprintf(n->site, sizeof(n->site), "%s", m->nodes[i]->site);
         snprintf(n->address, sizeof(n->address), "%s", m->nodes[i]->address);
     }
     f->message = m;
+    return OK;
 }
 
 enum status founding_load(const char *file, struct founding *out_f, struct error *e)
@@ -154,18 +181,12 @@ enum status founding_load(const char *file, struct founding *out_f, struct error
             e, STATUS_MALFORMED,
             "founding file %s is no founding file. What to do: clusterctl init makes it", file);
     }
-    memset(out_f, 0, sizeof(*out_f));
-    s = founding_check(m, e);
-    if (s == OK && pack_command(m, &out_f->command) != OK) {
-        s = error_set(e, STATUS_NO_MEMORY, "out of memory");
-    }
+    s = founding_init(out_f, m, e);
     if (s != OK) {
         error_prefix(e, "founding file %s", file);
         mq__founding__free_unpacked(m, NULL);
-        return s;
     }
-    copy_out(out_f, m);
-    return OK;
+    return s;
 }
 
 void founding_deinit(struct founding *f)
@@ -173,7 +194,7 @@ void founding_deinit(struct founding *f)
     if (f->message != NULL) {
         mq__founding__free_unpacked(f->message, NULL);
     }
-    block_unref(f->command);
+    block_unref(f->encoded);
     memset(f, 0, sizeof(*f));
 }
 
@@ -197,14 +218,18 @@ const struct founding_node *founding_find_name(const struct founding *f, const c
     return NULL;
 }
 
-/* The place of the node's site in the preference; witnesses come last. */
+/* The place of the node's site in the preference; then come drained nodes, witnesses, and
+ * nodes that lose their vote. */
 static uint32_t rank_of(const Mq__FoundingShard *shard, const Mq__FoundingNode *n)
 {
     uint32_t rank = 0;
     while (rank < shard->n_preference && strcmp(shard->preference[rank], n->site) != 0) {
         rank++;
     }
-    return n->role == ROLE_WITNESS ? rank + 1000 : rank;
+    return rank + (n->duty >= DUTY_SUSPENDED ? 1500
+                   : n->role == ROLE_WITNESS ? 1000
+                   : n->duty == DUTY_DRAINED ? 500
+                                             : 0);
 }
 
 enum status founding_shard_options(const Mq__Founding *m, const Mq__FoundingShard *shard,
@@ -215,13 +240,20 @@ enum status founding_shard_options(const Mq__Founding *m, const Mq__FoundingShar
     o.shard = shard->shard;
     snprintf(o.name, sizeof(o.name), "%s", shard->name);
     o.epoch = (struct epoch){.number = shard->epoch_number, .id = shard->epoch_id};
+    o.joins = shard->changed;
+    o.cross_site = !shard->majority_only;
+    if (shard->seed != NULL && !o.joins) {
+        o.seed_index = shard->seed->index;
+        o.seed_term = shard->seed->term;
+    }
     for (size_t i = 0; i < shard->n_members; i++) {
-        const Mq__FoundingNode *n = node_of(m, shard->members[i]->node);
+        const Mq__FoundingNode *n = layout_node(m, shard->members[i]->node);
         struct shard_member *member = &o.members[o.members_n++];
         member->replica = shard->members[i]->replica;
         member->node = n->node;
         member->role = (enum node_role)n->role;
         snprintf(member->site, sizeof(member->site), "%s", n->site);
+        member->duty = (enum duty)n->duty;
         member->rank = rank_of(shard, n);
         if (n->node == node) {
             o.replica = member->replica;
@@ -234,10 +266,29 @@ enum status founding_shard_options(const Mq__Founding *m, const Mq__FoundingShar
     return OK;
 }
 
-enum founding_verdict founding_decide(const struct founding *f, node_id self,
+static enum founding_verdict must_be_replaced(const char *name, char *text, size_t text_size)
+{
+    snprintf(text, text_size,
+             "this node had data before, and its data directory is empty. What to do: mount the "
+             "old one, or run clusterctl member replace %s --confirm %s --reason 'empty disk'",
+             name, name);
+    return FOUNDING_REPLACED;
+}
+
+enum founding_verdict founding_decide(const struct founding *f, node_id self, uint64_t disk,
                                       const struct founding_greeting *greetings, char *text,
                                       size_t text_size)
 {
+    const struct founding_node *me = founding_find_node(f, self);
+    if (me->joined != 0) {
+        snprintf(text, text_size, "waiting until the cluster admits it");
+        return me->disk == 0      ? FOUNDING_WAIT
+               : me->disk == disk ? FOUNDING_FOUND
+                                  : must_be_replaced(me->name, text, text_size);
+    }
+    if (f->message != NULL && f->message->version != 0) {
+        return must_be_replaced(me->name, text, text_size);
+    }
     int used = snprintf(text, text_size, "waiting for the first greeting of");
     uint32_t missing = 0;
     for (uint32_t i = 0; i < f->nodes_n; i++) {
@@ -246,12 +297,7 @@ enum founding_verdict founding_decide(const struct founding *f, node_id self,
             continue;
         }
         if (g->heard && g->knows_us) {
-            snprintf(text, text_size,
-                     "%s has seen this node founded before, and its data directory is blank: it "
-                     "does not found. What to do: put the old data directory back. If it is lost, "
-                     "this node needs member replace (a later release)",
-                     f->nodes[i].name);
-            return FOUNDING_REPLACED;
+            return must_be_replaced(me->name, text, text_size);
         }
         if (!g->heard) {
             missing++;

@@ -105,7 +105,7 @@ enum status record_file_read(struct disk *d, const char *path, struct record_fil
     return good ? OK
                 : error_set(e, STATUS_CORRUPT,
                             "%s is damaged or was edited. What to do: put the unchanged file back. "
-                            "If it is lost, this node needs member replace (a later release)",
+                            "If it is lost, this node needs clusterctl member replace",
                             path);
 }
 

@@ -19,6 +19,7 @@
 #include "base/lock.h"
 #include "base/log_line.h"
 #include "base/must.h"
+#include "node/data/seed.h"
 #include "proto/batch.h"
 #include "proto/seal.h"
 #include "storage/checkpoint.h"
@@ -143,6 +144,9 @@ static enum status on_create(void *sm, const struct epoch *epoch, struct uuid *o
 {
     struct replica *r = sm;
     char path[REPLICA_PATH_MAX + 64];
+    if (r->options.seed != NULL) {
+        return seed_install(r->options.seed, &r->machine, out_environment, e);
+    }
     struct uuid environment = draw(r);
     path_of(r, &environment, path, sizeof(path));
     struct store_options o = options_of(r, path);
@@ -578,8 +582,19 @@ void replica_free(struct replica *r)
     if (r != NULL) {
         must(r->store == NULL);
         must(list_empty(&r->used));
+        seed_free(r->options.seed);
         lock_deinit(&r->lock);
         free(r);
+    }
+}
+
+void replica_remove(struct disk *disk, const char *data, shard_id shard)
+{
+    struct replica *r;
+    if (replica_new(&(struct replica_options){.data = data, .shard = shard, .disk = disk}, &r) ==
+        OK) {
+        disk_list(disk, r->directory, remove_other, r);
+        replica_free(r);
     }
 }
 

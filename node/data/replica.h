@@ -23,13 +23,16 @@ struct replica_options {
     uint64_t pin_growth_bytes; /* 0 = 1 GiB */
     bool suspect;              /* look at all pages before the first opening */
     const struct seal *seal;   /* for the batches of this shard, or NULL; it outlives the replica */
-    bool sealed_only; /* every command was sealed from the first entry on: another one is forged */
+    bool sealed_only;  /* every command was sealed from the first entry on: another one is forged */
+    struct seed *seed; /* taken; a new environment begins with it. NULL: it begins empty */
 };
 
 struct replica;
 enum status replica_new(const struct replica_options *o, struct replica **out_r);
 /* Call it after ops->close(), when no query or copy runs any more. NULL is fine. */
 void replica_free(struct replica *r);
+/* Deletes the environments of a shard that has no replica in this process. Blocks. */
+void replica_remove(struct disk *disk, const char *data, shard_id shard);
 /* The filled table; valid while the replica lives. */
 struct state_machine *replica_machine(struct replica *r);
 

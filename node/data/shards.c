@@ -12,11 +12,11 @@
 #include "base/log_line.h"
 #include "node/config.h"
 #include "node/data/data_directory.h"
+#include "node/data/seed.h"
 #include "node/data/view.h"
 #include "node/loop.h"
 #include "node/self.h"
 
-#define RETRY_LOOK_MS  500u
 #define SCRUB_AGAIN_MS 60000u
 
 void shards_init(struct shards *s, struct self *self, struct views *views)
@@ -43,11 +43,6 @@ void shards_deinit(struct shards *s)
         s->by_id[i].replica = NULL;
         s->by_id[i].shard = NULL;
     }
-    if (s->record != NULL) {
-        mq__founding__free_unpacked(s->record, NULL);
-        s->record = NULL;
-    }
-    buffer_deinit(&s->look.result);
     block_unref(s->tick);
     s->tick = NULL;
 }
@@ -59,18 +54,12 @@ struct node_shard *shards_find(struct shards *s, shard_id id)
 
 const Mq__Founding *shards_founding(const struct shards *s)
 {
-    return s->record != NULL ? s->record : s->self->founding->message;
+    return s->self->founding->message;
 }
 
 const Mq__FoundingShard *shards_record(const struct shards *s, shard_id id)
 {
-    const Mq__Founding *m = shards_founding(s);
-    for (size_t i = 0; i < m->n_shards; i++) {
-        if (m->shards[i]->shard == id) {
-            return m->shards[i];
-        }
-    }
-    return NULL;
+    return layout_shard(shards_founding(s), id);
 }
 
 /* The leader of a shard that runs elsewhere, as its members say. */
@@ -115,8 +104,10 @@ static struct block *tick_command(struct shards *s)
     return s->tick;
 }
 
-static enum status make_replica(struct shards *s, shard_id id, struct replica **out_replica)
+static enum status make_replica(struct shards *s, const struct shard_options *shard,
+                                struct replica **out_replica)
 {
+    shard_id id = shard->shard;
     const struct config *c = s->self->config;
     bool sealed = id != SHARD_DIRECTORY; /* a witness applies the directory too */
     struct replica_options o = {.data = c->data_directory,
@@ -127,23 +118,34 @@ static enum status make_replica(struct shards *s, shard_id id, struct replica **
                                 .reserve_bytes = c->reserve_bytes,
                                 .seal = sealed ? s->self->seal : NULL,
                                 .sealed_only = sealed && s->self->founding->message->log_key != 0};
+    if (shard->seed_index != 0) {
+        o.seed = seed_new(c->founding, shards_record(s, id)->seed, shard);
+        if (o.seed == NULL) {
+            return STATUS_NO_MEMORY;
+        }
+    }
     return replica_new(&o, out_replica);
 }
 
-static void add(struct shards *s, const Mq__Founding *m, const Mq__FoundingShard *record)
+static void follow(struct shards *s, const Mq__Founding *m, const Mq__FoundingShard *record)
 {
     struct self *self = s->self;
     struct shard_options o;
     struct error e = {0};
-    if (record->shard >= SHARDS_MAX || s->by_id[record->shard].shard != NULL ||
-        founding_shard_options(m, record, self->me->node, &o) != OK) {
+    if (founding_shard_options(m, record, self->me->node, &o) != OK) {
         return;
     }
     struct node_shard *ns = &s->by_id[record->shard];
+    if (ns->shard != NULL) {
+        if (o.replica == shard_get_options(ns->shard)->replica) {
+            shard_set_wishes(ns->shard, &o);
+        }
+        return;
+    }
     bool stateless = self->me->role == ROLE_WITNESS && record->shard != SHARD_DIRECTORY;
     enum status st = OK;
     if (!stateless && ns->replica == NULL) {
-        st = make_replica(s, record->shard, &ns->replica);
+        st = make_replica(s, &o, &ns->replica);
     }
     if (st == OK) {
         o.machine = stateless ? (struct state_machine){NULL, NULL} : *replica_machine(ns->replica);
@@ -166,100 +168,43 @@ static void add(struct shards *s, const Mq__Founding *m, const Mq__FoundingShard
     }
 }
 
+/* A query may still read an open store. So its files go at the next start. */
+static void remove_shard(struct shards *s, shard_id id)
+{
+    struct node_shard *ns = &s->by_id[id];
+    host_remove_shard(s->self->host, id);
+    ns->shard = NULL;
+    if (ns->replica == NULL && s->self->data->born[id]) {
+        replica_remove(&disk_posix, s->self->config->data_directory, id);
+    }
+}
+
+void shards_follow(struct shards *s)
+{
+    const Mq__Founding *m = shards_founding(s);
+    for (shard_id id = 0; s->started && !s->self->failed && id < SHARDS_MAX; id++) {
+        const Mq__FoundingShard *record = layout_shard(m, id);
+        if (record == NULL && id < m->next_shard) {
+            remove_shard(s, id);
+        } else if (record != NULL && (id == SHARD_DIRECTORY || s->recorded || m->version != 0)) {
+            follow(s, m, record);
+        }
+    }
+    loop_again(s->self->loop);
+}
+
 void shards_start(struct shards *s)
 {
-    const Mq__Founding *m = s->self->founding->message;
     s->started = true;
-    for (size_t i = 0; i < m->n_shards; i++) {
-        if (m->shards[i]->shard == SHARD_DIRECTORY) {
-            add(s, m, m->shards[i]);
-        }
-    }
-    loop_again(s->self->loop);
+    shards_follow(s);
 }
 
-/* ---- the founding record in the directory ---- */
-
-static void take_record(struct shards *s, Mq__Founding *m)
+void shards_recorded(struct shards *s)
 {
-    struct error e = {0};
-    if (founding_check(m, &e) != OK ||
-        memcmp(m->cluster_id.data, s->self->founding->cluster.bytes, 16) != 0) {
-        self_fail(s->self, STATUS_WRONG_CLUSTER, "MQ-FOUND-MISMATCH",
-                  "the directory holds the founding record of another cluster");
-        return;
+    if (!s->recorded) {
+        s->recorded = true;
+        shards_follow(s);
     }
-    s->record = m;
-    for (size_t i = 0; i < m->n_shards; i++) {
-        add(s, m, m->shards[i]);
-    }
-    loop_again(s->self->loop);
-}
-
-static void submit_done(struct shard_submit *q)
-{
-    struct shards *s = container_of(q, struct shards, submit);
-    block_unref(q->result);
-    log_info("event=founding.submitted outcome=%d status=%s index=%llu", (int)q->outcome,
-             status_name(q->status), (unsigned long long)q->index);
-    s->founding_submitted = false; /* look again; the directory refuses a second record */
-    s->retry_ms =
-        clock_monotonic_ms(&clock_system) + (q->outcome == SUBMIT_APPLIED ? 0 : RETRY_LOOK_MS);
-}
-
-static void submit_founding(struct shards *s)
-{
-    struct block *command = s->self->founding->command;
-    s->founding_submitted = true;
-    memset(&s->submit, 0, sizeof(s->submit));
-    s->submit.command = (struct bytes){command->data, command->size};
-    s->submit.deadline_ms = UINT64_MAX;
-    s->submit.done = submit_done;
-    shard_submit(s->by_id[SHARD_DIRECTORY].shard, &s->submit);
-    loop_again(s->self->loop);
-}
-
-static bool own_term_committed(const struct shards *s)
-{
-    struct shard_view v;
-    shard_get_view(s->by_id[SHARD_DIRECTORY].shard, clock_monotonic_ms(&clock_system), &v);
-    return v.own_term_committed && v.committed_index >= v.commit_index;
-}
-
-static void look_done(struct job *j)
-{
-    struct shards *s = container_of(j, struct shards, look.job);
-    s->querying = false;
-    s->retry_ms = clock_monotonic_ms(&clock_system) + RETRY_LOOK_MS;
-    if (s->look.status == OK) {
-        Mq__QueryResult *r =
-            mq__query_result__unpack(NULL, s->look.result.size, s->look.result.data);
-        if (r != NULL && r->founding != NULL && r->founding->n_shards > 0) {
-            Mq__Founding *m = r->founding;
-            r->founding = NULL;
-            take_record(s, m);
-        }
-        mq__query_result__free_unpacked(r, NULL);
-    }
-    struct node_shard *directory = &s->by_id[SHARD_DIRECTORY];
-    bool absent = s->record == NULL && (s->look.status == OK || s->look.status == STATUS_NOT_FOUND);
-    if (absent && directory->leads && !s->founding_submitted && own_term_committed(s)) {
-        submit_founding(s);
-    }
-}
-
-static void look(struct shards *s)
-{
-    static const uint8_t query[] = {10 << 3 | 2, 0}; /* mq.Query{founding: {}} */
-    struct node_shard *directory = shards_find(s, SHARD_DIRECTORY);
-    if (s->record != NULL || s->querying || directory == NULL || directory->replica == NULL ||
-        s->self->stopping) {
-        return;
-    }
-    s->querying = true;
-    s->look.replica = directory->replica;
-    s->look.query = (struct bytes){query, sizeof(query)};
-    look_start(&s->look, s->self->loop, LANE_READ, look_done);
 }
 
 /* ---- what the host tells us ---- */
@@ -287,7 +232,7 @@ void shards_changed(struct shards *s, struct shard *shard)
     struct shard_view v;
     shard_id id = shard_get_id(shard);
     struct node_shard *ns = id < SHARDS_MAX ? &s->by_id[id] : NULL;
-    if (ns == NULL) {
+    if (ns == NULL || ns->state == SHARD_CLOSED) {
         return;
     }
     ns->shard = shard;
@@ -309,13 +254,6 @@ void shards_changed(struct shards *s, struct shard *shard)
     ns->leader_changed |= gained;
 }
 
-void shards_directory_applied(struct shards *s)
-{
-    if (s->record == NULL) {
-        s->retry_ms = 0;
-    }
-}
-
 /* ---- damage ---- */
 
 static void scrub_done(struct job *j)
@@ -323,7 +261,7 @@ static void scrub_done(struct job *j)
     struct node_shard *ns = container_of(j, struct node_shard, scrub.job);
     ns->scrubbing = false;
     ns->scrubbed_ms = clock_monotonic_ms(&clock_system);
-    if (replica_damaged(ns->replica)) {
+    if (ns->shard != NULL && replica_damaged(ns->replica)) {
         log_warn("event=shard.damaged shard=%u text=\"a copy replaces its store\"",
                  shard_get_id(ns->shard));
         shard_repair(ns->shard);
@@ -347,14 +285,11 @@ bool shards_suspect(struct shards *s, shard_id id)
     return true;
 }
 
-void shards_tick(struct shards *s, uint64_t now_ms)
+void shards_tick(struct shards *s)
 {
     struct node_shard *directory = &s->by_id[SHARD_DIRECTORY];
     if (directory->state == SHARD_RUNNING && directory->scrubbed_ms == 0) {
         (void)shards_suspect(
             s, SHARD_DIRECTORY); /* once: a wrong value there can hide the other shards */
-    }
-    if (s->started && s->record == NULL && now_ms >= s->retry_ms) {
-        look(s);
     }
 }

@@ -31,11 +31,8 @@ struct shards {
     struct self *self;
     struct views *views;                 /* they name the leaders of shards that run elsewhere */
     struct node_shard by_id[SHARDS_MAX]; /* shard NULL: it does not run here */
-    Mq__Founding *record;                /* from the directory; NULL = not applied yet */
-    bool started, querying, founding_submitted;
-    struct look look; /* for the founding record */
-    struct shard_submit submit;
-    uint64_t retry_ms;
+    bool started;
+    bool recorded; /* the directory has the founding record */
     struct block *tick;
 };
 
@@ -47,13 +44,13 @@ void shards_stop(struct shards *s);
 void shards_start(struct shards *s);
 /* host_options.shard_changed */
 void shards_changed(struct shards *s, struct shard *shard);
-/* The directory has applied an entry, which may be the founding record. */
-void shards_directory_applied(struct shards *s);
-void shards_tick(struct shards *s, uint64_t now_ms);
+void shards_recorded(struct shards *s);
+/* Starts and removes shards, and tells each one its members, as self->founding has them. */
+void shards_follow(struct shards *s);
+void shards_tick(struct shards *s);
 /* NULL: it does not run here. */
 struct node_shard *shards_find(struct shards *s, shard_id id);
-/* From the directory's founding record, or from the founding file while the directory is empty.
- * NULL: no such shard. */
+/* NULL: no such shard. Valid until the next turn of the loop. */
 const Mq__FoundingShard *shards_record(const struct shards *s, shard_id id);
 /* A read has met damage in this shard. A scrub reads the whole store, and a copy replaces it if it
  * is damaged. False: a scrub ended a moment ago and found the store whole. */

@@ -17,8 +17,7 @@ void views_init(struct views *v, struct self *self)
 void views_deinit(struct views *v)
 {
     for (uint32_t i = 0; i <= NODES_MAX; i++) {
-        mq__node_view__free_unpacked(v->peers[i].view, NULL);
-        v->peers[i].view = NULL;
+        view_forget(v, i);
     }
 }
 
@@ -53,19 +52,36 @@ const Mq__NodeView *view_find(const struct views *v, node_id node, uint64_t *out
     return *out_age_ms <= VIEW_AGE_MS_MAX ? p->view : NULL;
 }
 
-const Mq__ReplicaView *view_replica(const struct views *v, node_id node, shard_id shard)
+const Mq__ShardView *view_shard_of(const Mq__NodeView *v, shard_id shard)
 {
-    uint64_t age_ms;
-    const Mq__NodeView *view = view_find(v, node, &age_ms);
-    for (size_t i = 0; view != NULL && i < view->n_shards; i++) {
-        const Mq__ShardView *s = view->shards[i];
-        for (size_t k = 0; s->shard == shard && k < s->n_replicas; k++) {
-            if (s->replicas[k]->node == node) {
-                return s->replicas[k];
-            }
+    for (size_t i = 0; v != NULL && i < v->n_shards; i++) {
+        if (v->shards[i]->shard == shard) {
+            return v->shards[i];
         }
     }
     return NULL;
+}
+
+const Mq__ReplicaView *view_replica_of(const Mq__ShardView *s, node_id node)
+{
+    for (size_t i = 0; s != NULL && i < s->n_replicas; i++) {
+        if (s->replicas[i]->node == node) {
+            return s->replicas[i];
+        }
+    }
+    return NULL;
+}
+
+const Mq__ReplicaView *view_replica(const struct views *v, node_id node, shard_id shard)
+{
+    uint64_t age_ms;
+    return view_replica_of(view_shard_of(view_find(v, node, &age_ms), shard), node);
+}
+
+void view_forget(struct views *v, node_id node)
+{
+    mq__node_view__free_unpacked(v->peers[node].view, NULL);
+    v->peers[node].view = NULL;
 }
 
 const Mq__NodeView *view_last(const struct views *v, node_id node)

@@ -36,5 +36,9 @@ const Mq__NodeView *view_find(const struct views *v, node_id node, uint64_t *out
 const Mq__ReplicaView *view_replica(const struct views *v, node_id node, shard_id shard);
 /* Its last view, however old, as history. NULL = never heard. */
 const Mq__NodeView *view_last(const struct views *v, node_id node);
+void view_forget(struct views *v, node_id node);
+/* Parts of any view. Both take NULL, and return it if there is no such part. */
+const Mq__ShardView *view_shard_of(const Mq__NodeView *v, shard_id shard);
+const Mq__ReplicaView *view_replica_of(const Mq__ShardView *s, node_id node);
 
 #endif

@@ -308,7 +308,7 @@ static void ask_shard(struct takeover *t)
     t->question.header.shard = t->shard;
     t->question.done = on_homes;
     t->question.arg = t;
-    enum status s = ask_pack(&q.base, &packed);
+    enum status s = pack_append(&q.base, &packed);
     t->question.payload = (struct bytes){packed.data, packed.size};
     t->asking = s == OK && uplink_submit(t->uplink, &t->question) == OK;
     buffer_deinit(&packed);

@@ -13,17 +13,6 @@ static uint64_t now_ms(const struct ask *a)
 
 /* ---- payloads ---- */
 
-enum status ask_pack(const ProtobufCMessage *m, struct buffer *out)
-{
-    uint8_t *at;
-    size_t n = protobuf_c_message_get_packed_size(m);
-    enum status s = buffer_reserve(out, n, &at);
-    if (s == OK) {
-        out->size += protobuf_c_message_pack(m, at);
-    }
-    return s;
-}
-
 static Mq__Token wire_token(struct token token)
 {
     Mq__Token t = MQ__TOKEN__INIT;
@@ -43,7 +32,7 @@ enum status ask_pack_release(const char *user, const char *store, struct token t
     release.token = &t;
     c.body_case = MQ__COMMAND__BODY_LEASE_RELEASE;
     c.lease_release = &release;
-    return ask_pack(&c.base, out);
+    return pack_append(&c.base, out);
 }
 
 static enum status pack_lease(struct ask *a)
@@ -65,7 +54,7 @@ static enum status pack_lease(struct ask *a)
         c.body_case = MQ__COMMAND__BODY_LEASE_RENEW;
         c.lease_renew = &renew;
     }
-    return ask_pack(&c.base, &a->payload);
+    return pack_append(&c.base, &a->payload);
 }
 
 /* ---- answers ---- */

@@ -19,6 +19,7 @@
 #include "node/local/feed_config.h"
 #include "node/local/uplink.h"
 #include "proto/command.pb-c.h"
+#include "proto/unpack.h"
 
 #define ASK_RETRY_MIN_MS 100u
 #define ASK_RETRY_MAX_MS 2000u
@@ -97,7 +98,6 @@ void ask_lease_lost(struct ask *a);
 void ask_give_up(struct ask *a);
 bool ask_lease_enough(const struct ask *a);
 
-enum status ask_pack(const ProtobufCMessage *m, struct buffer *out);
 /* The command that gives a lease back. */
 enum status ask_pack_release(const char *user, const char *store, struct token token,
                              struct buffer *out);

@@ -27,7 +27,8 @@ static struct copy_link *link_of(struct connection *c)
 static void on_ready(struct connection *c)
 {
     struct copy_link *l = link_of(c);
-    if (strcmp(tls_peer(c->tls)->name, l->to->name) != 0 || l->fetch == NULL) {
+    if (strcmp(tls_peer(c->tls)->name, l->to->name) != 0 ||
+        tls_peer(c->tls)->issued_ms < l->to->issued_ms || l->fetch == NULL) {
         connection_close(c, STATUS_WRONG_NODE, "its certificate says %s", tls_peer(c->tls)->name);
         return;
     }
@@ -67,8 +68,7 @@ static const struct connection_ops ops = {
 
 enum status copy_link_dial(struct links *links, struct copy_fetch *f)
 {
-    const struct founding_node *to = founding_find_node(links->self->founding, copy_fetch_node(f));
-    struct link *peer = to != NULL ? links_find(links, to->node) : NULL;
+    struct link *peer = links_find(links, copy_fetch_node(f));
     if (peer == NULL || peer->lookup.addresses.n == 0) {
         return STATUS_UNREACHABLE;
     }
@@ -78,10 +78,10 @@ enum status copy_link_dial(struct links *links, struct copy_fetch *f)
         free(l);
         return STATUS_NO_MEMORY;
     }
-    l->to = to;
+    l->to = &peer->to;
     l->fetch = f;
     copy_fetch_set_user(f, l);
-    snprintf(l->connection.address, sizeof(l->connection.address), "%.63s", to->address);
+    snprintf(l->connection.address, sizeof(l->connection.address), "%.63s", l->to->address);
     /* The first address is the one that answered the link. */
     connection_dial(&l->connection, &peer->lookup.addresses.items[0].any, links->self->tls, alpns);
     return OK;

@@ -40,7 +40,7 @@ enum status copy_session_frame(struct session *s, const struct frame *f)
     node_id from = 0;
     if (s->identity.kind == TLS_NODE) {
         const struct founding_node *node = founding_find_name(s->self->founding, s->identity.name);
-        if (node == NULL) {
+        if (node == NULL || s->identity.issued_ms < node->issued_ms) {
             connection_close(&s->connection, STATUS_WRONG_NODE, "%s is no node of this cluster",
                              s->identity.name);
             return STATUS_WRONG_NODE;

@@ -63,7 +63,8 @@ enum status greeting_send(const struct self *self, struct connection *c, node_id
     hello.nonce = self->data->nonce;
     hello.previous_nonce = self->data->previous_nonce;
     hello.blank = !self->founded;
-    hello.acquainted = to <= NODES_MAX && self->data->acquainted[to];
+    hello.joined = self->data->joined;
+    hello.acquainted = self->me->joined != 0 || (to <= NODES_MAX && self->data->acquainted[to]);
     hello.n_positions = positions->n;
     hello.positions = positions->pointers;
     size_t size = mq__peer_hello__get_packed_size(&hello);
@@ -98,10 +99,19 @@ static enum status check(const struct self *self, struct connection *c, const Mq
     }
     const struct tls_identity *identity = tls_peer(c->tls);
     const struct founding_node *node = founding_find_node(self->founding, h->node);
+    if (founding_find_name(self->founding, identity->name) == NULL) {
+        return error_set(e, STATUS_WRONG_NODE, "its certificate says %s, which is no member",
+                         identity->name);
+    }
     if (node == NULL || strcmp(node->name, h->name) != 0 || identity->kind != TLS_NODE ||
         strcmp(identity->name, h->name) != 0) {
         return error_set(e, STATUS_WRONG_NODE, "it says node %u %s, its certificate says %s",
                          h->node, h->name, identity->name);
+    }
+    if (identity->issued_ms < node->issued_ms || (!h->blank && h->joined < node->joined)) {
+        return error_set(e, STATUS_WRONG_NODE, "%s was replaced, and this is its old %s",
+                         node->name,
+                         identity->issued_ms < node->issued_ms ? "certificate" : "data directory");
     }
     if (expected != 0 ? h->node != expected : h->node == self->me->node) {
         return error_set(e, STATUS_WRONG_NODE, "node %s answers where another was expected",

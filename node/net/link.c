@@ -45,10 +45,10 @@ static void update_up(struct link *l)
         return;
     }
     if (up) {
-        host_peer_up(l->self->host, l->to->node);
-        l->links->ops->up(l->links->arg, l->to->node);
+        host_peer_up(l->self->host, l->to.node);
+        l->links->ops->up(l->links->arg, l->to.node);
     } else {
-        host_peer_down(l->self->host, l->to->node);
+        host_peer_down(l->self->host, l->to.node);
     }
 }
 
@@ -86,11 +86,11 @@ static void judge(struct link *l, bool other_life)
         return;
     }
     l->told = d.verdict;
-    log_info("event=peer.lost peer=%s text=\"%s\"", l->to->name, d.reason);
+    log_info("event=peer.lost peer=%s text=\"%s\"", l->to.name, d.reason);
     if (d.verdict == LOSS_GONE) {
-        all->ops->gone(all->arg, l->to->node, other_life ? l->incarnation : 0);
+        all->ops->gone(all->arg, l->to.node, other_life ? l->incarnation : 0);
     }
-    host_peer_lost(l->self->host, l->to->node, slowest_us(all, l));
+    host_peer_lost(l->self->host, l->to.node, slowest_us(all, l));
 }
 
 void link_heard(struct link *l)
@@ -109,7 +109,7 @@ void link_greeted(struct link *l, const struct greeting *g)
     if (life == LIFE_TWICE && (l->twice_ms == 0 || now_ms >= l->twice_ms + TWICE_MS)) {
         l->twice_ms = now_ms;
         log_error("event=peer.twice message=MQ-PEER-TWICE peer=%s incarnation=%llu other=%llu",
-                  l->to->name, (unsigned long long)g->incarnation,
+                  l->to.name, (unsigned long long)g->incarnation,
                   (unsigned long long)l->incarnation);
     }
     if (life == LIFE_LATE) {
@@ -133,12 +133,12 @@ static bool dial_next(struct link_channel *ch);
 static void on_ready(struct connection *c)
 {
     struct link_channel *ch = channel_of(c);
-    if (strcmp(tls_peer(c->tls)->name, ch->link->to->name) != 0) {
+    if (strcmp(tls_peer(c->tls)->name, ch->link->to.name) != 0) {
         connection_close(c, STATUS_WRONG_NODE, "its certificate says %s", tls_peer(c->tls)->name);
         return;
     }
     ch->state = LINK_GREETING;
-    if (greeting_send(ch->link->self, c, ch->link->to->node, ch->channel) != OK) {
+    if (greeting_send(ch->link->self, c, ch->link->to.node, ch->channel) != OK) {
         connection_close(c, STATUS_NO_MEMORY, "out of memory");
     }
 }
@@ -148,7 +148,7 @@ static enum status on_hello(struct link_channel *ch, const struct frame *f)
     struct link *l = ch->link;
     struct greeting g;
     struct error e = {0};
-    enum status s = greeting_receive(l->self, &ch->connection, f, l->to->node, &g, &e);
+    enum status s = greeting_receive(l->self, &ch->connection, f, l->to.node, &g, &e);
     if (s != OK) {
         connection_close(&ch->connection, s, "%s", e.text);
         return s;
@@ -168,7 +168,7 @@ static enum status on_hello(struct link_channel *ch, const struct frame *f)
     l->text[0] = '\0';
     l->reported = false;
     log_info("event=peer.connected peer=%s channel=%s incarnation=%llu blank=%d took_ms=%llu",
-             l->to->name, channel_names[ch->channel], (unsigned long long)g.incarnation, g.blank,
+             l->to.name, channel_names[ch->channel], (unsigned long long)g.incarnation, g.blank,
              (unsigned long long)(ch->pong_ms - ch->dialled_ms));
     update_up(l);
     return OK;
@@ -182,7 +182,7 @@ static void measure_clock(struct link *l, uint64_t wall_us, uint64_t took_us)
         l->clock_offset_us = (int64_t)(wall_us + took_us / 2) - (int64_t)ours_us;
         l->clock_error_us = took_us / 2 + 1000;
         if (l->self->host != NULL) {
-            host_peer_clock(l->self->host, l->to->node, (wall_us + took_us / 2) / 1000,
+            host_peer_clock(l->self->host, l->to.node, (wall_us + took_us / 2) / 1000,
                             l->clock_error_us / 1000);
         }
     }
@@ -217,7 +217,7 @@ static enum status on_frame(struct connection *c, const struct frame *f)
         case FRAME_PONG:
             return on_pong(ch, f);
         case FRAME_FORWARD_RESPONSE:
-            return ch->link->links->ops->answered(ch->link->links->arg, ch->link->to->node, f);
+            return ch->link->links->ops->answered(ch->link->links->arg, ch->link->to.node, f);
         default:
             return STATUS_MALFORMED;
     }
@@ -246,16 +246,16 @@ static void ended(struct link_channel *ch, enum status why, const char *text)
     ch->backoff_ms = ch->backoff_ms * 2 > BACKOFF_MS_MAX ? BACKOFF_MS_MAX : ch->backoff_ms * 2;
     snprintf(l->text, sizeof(l->text), "%s", text);
     if (was_up) {
-        log_info("event=peer.disconnected peer=%s channel=%s text=\"%s\"", l->to->name,
+        log_info("event=peer.disconnected peer=%s channel=%s text=\"%s\"", l->to.name,
                  channel_names[ch->channel], text);
-        l->links->ops->down(l->links->arg, l->to->node, ch->channel);
+        l->links->ops->down(l->links->arg, l->to.node, ch->channel);
     } else if (!l->reported) {
         l->reported = true;
         bool refused = why == STATUS_WRONG_CLUSTER || why == STATUS_WRONG_NODE ||
                        why == STATUS_VERSION || why == STATUS_TLS;
         log_line(refused ? LOG_LEVEL_WARN : LOG_LEVEL_INFO,
-                 "event=peer.unreachable peer=%s address=%s message=%s text=\"%s\"", l->to->name,
-                 l->to->address, refused ? "MQ-PEER-REFUSED" : "none", text);
+                 "event=peer.unreachable peer=%s address=%s message=%s text=\"%s\"", l->to.name,
+                 l->to.address, refused ? "MQ-PEER-REFUSED" : "none", text);
     }
     update_up(l);
     if (was_up && !l->links->stopped) {
@@ -298,7 +298,7 @@ static void on_closed(struct connection *c, enum status why, const char *text)
         }
         ended(ch, ch->why, ch->text);
     }
-    if (!l->links->stopped && l->ended && !l->refused &&
+    if (!l->links->stopped && !l->removed && l->ended && !l->refused &&
         ch->probes > 0) { /* does a process still listen? */
         ch->probes--;
         dial(ch);
@@ -320,8 +320,7 @@ static void dial_address(struct link_channel *ch, const struct sockaddr *address
         ended(ch, STATUS_NO_MEMORY, "out of memory");
         return;
     }
-    snprintf(ch->connection.address, sizeof(ch->connection.address), "%.63s",
-             ch->link->to->address);
+    snprintf(ch->connection.address, sizeof(ch->connection.address), "%.63s", ch->link->to.address);
     ch->state = LINK_CONNECTING;
     connection_dial(&ch->connection, address, ch->link->self->tls, alpns);
     if (ch->channel == CHANNEL_BULK && uv_fileno(&ch->connection.handle, &fd) == 0) {
@@ -378,30 +377,75 @@ static void dial(struct link_channel *ch)
 
 /* ---- life ---- */
 
+static void hang_up(struct link *link, const char *why)
+{
+    for (int c = 0; c < CHANNEL_COUNT; c++) {
+        struct link_channel *ch = &link->channels[c];
+        if (ch->state == LINK_RESOLVING) {
+            ch->state = LINK_IDLE;
+        } else if (ch->state == LINK_UP && link->removed &&
+                   !link->links->stopped) { /* the layout is on its way there */
+            connection_finish(&ch->connection, STATUS_CLOSED, why);
+        } else if (ch->state != LINK_IDLE) {
+            connection_close(&ch->connection, STATUS_CLOSED, "%s", why);
+        }
+    }
+    lookup_forget(&link->lookup);
+}
+
+static struct link *link_new(struct links *l)
+{
+    struct link *link = calloc(1, sizeof(*link));
+    if (link == NULL) {
+        return NULL;
+    }
+    link->self = l->self;
+    link->links = l;
+    link->removed = true;
+    for (int c = 0; c < CHANNEL_COUNT; c++) {
+        link->channels[c].link = link;
+        link->channels[c].channel = (enum channel)c;
+        link->channels[c].backoff_ms = BACKOFF_MS_MIN;
+    }
+    return link;
+}
+
+/* to NULL: the node is no member any more. */
+static void redirect(struct link *link, const struct founding_node *to)
+{
+    bool moves = !link->removed && to != NULL && strcmp(link->to.address, to->address) != 0;
+    bool same = !link->removed && to != NULL && link->to.issued_ms == to->issued_ms;
+    if (same && !moves) {
+        return;
+    }
+    link->removed = to == NULL;
+    hang_up(link, "the node was removed, replaced or moved");
+    if (to != NULL) {
+        link->to = *to;
+        link->held_incarnation = 0;
+        (void)lookup_init(&link->lookup, link->to.address, on_found); /* founding has checked it */
+    }
+}
+
+enum status links_follow(struct links *l)
+{
+    for (node_id node = 1; node <= NODES_MAX; node++) {
+        const struct founding_node *to = founding_find_node(l->self->founding, node);
+        if (to != NULL && to != l->self->me && l->by_node[node] == NULL &&
+            (l->by_node[node] = link_new(l)) == NULL) {
+            return STATUS_NO_MEMORY;
+        }
+        if (l->by_node[node] != NULL) {
+            redirect(l->by_node[node], to);
+        }
+    }
+    return OK;
+}
+
 enum status links_init(struct links *l, struct self *self, const struct link_ops *ops, void *arg)
 {
     *l = (struct links){.self = self, .ops = ops, .arg = arg};
-    for (uint32_t i = 0; i < self->founding->nodes_n; i++) {
-        const struct founding_node *to = &self->founding->nodes[i];
-        if (to == self->me) {
-            continue;
-        }
-        struct link *link = calloc(1, sizeof(*link));
-        if (link == NULL) {
-            return STATUS_NO_MEMORY;
-        }
-        link->self = self;
-        link->links = l;
-        link->to = to;
-        (void)lookup_init(&link->lookup, to->address, on_found); /* founding has checked it */
-        for (int c = 0; c < CHANNEL_COUNT; c++) {
-            link->channels[c].link = link;
-            link->channels[c].channel = (enum channel)c;
-            link->channels[c].backoff_ms = BACKOFF_MS_MIN;
-        }
-        l->by_node[to->node] = link;
-    }
-    return OK;
+    return links_follow(l);
 }
 
 void links_deinit(struct links *l)
@@ -430,7 +474,7 @@ static void channel_tick(struct links *all, struct link_channel *ch, uint64_t no
 {
     switch (ch->state) {
         case LINK_IDLE:
-            if (!all->stopped && now_ms >= ch->retry_ms) {
+            if (!all->stopped && !ch->link->removed && now_ms >= ch->retry_ms) {
                 dial(ch);
             }
             break;
@@ -489,24 +533,16 @@ void links_stop(struct links *l)
 {
     l->stopped = true;
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        struct link *link = l->by_node[i];
-        for (int c = 0; link != NULL && c < CHANNEL_COUNT; c++) {
-            struct link_channel *ch = &link->channels[c];
-            if (ch->state == LINK_RESOLVING) {
-                ch->state = LINK_IDLE;
-            } else if (ch->state != LINK_IDLE) {
-                connection_close(&ch->connection, STATUS_CLOSED, "this node stops");
-            }
-        }
-        if (link != NULL) {
-            lookup_forget(&link->lookup);
+        if (l->by_node[i] != NULL) {
+            hang_up(l->by_node[i], "this node stops");
         }
     }
 }
 
 struct link *links_find(struct links *l, node_id node)
 {
-    return node <= NODES_MAX ? l->by_node[node] : NULL;
+    struct link *link = node <= NODES_MAX ? l->by_node[node] : NULL;
+    return link != NULL && !link->removed ? link : NULL;
 }
 
 uint64_t link_pong_ms(const struct link *l)
@@ -538,4 +574,13 @@ enum status link_send_frame(struct link *l, enum channel channel, enum frame_kin
     struct link_channel *ch = &l->channels[channel];
     return ch->state == LINK_UP ? connection_send_frame(&ch->connection, kind, header, payload)
                                 : STATUS_CLOSED;
+}
+
+void link_send_layout(struct link *l)
+{
+    if (l != NULL && l->self->founded && l->self->founding->message->version != 0) {
+        const struct block *b = l->self->founding->encoded;
+        (void)link_send_frame(l, CHANNEL_CONTROL, FRAME_LAYOUT, (struct bytes){NULL, 0},
+                              (struct bytes){b->data, b->size});
+    }
 }

@@ -72,7 +72,8 @@ struct link_ops {
 struct link {
     struct self *self;
     struct links *links;
-    const struct founding_node *to;
+    struct founding_node to;
+    bool removed;         /* from the cluster; the link waits for the next node with its number */
     struct lookup lookup; /* of its name, for both channels */
     struct link_channel channels[CHANNEL_COUNT];
     bool up;       /* both are */
@@ -104,6 +105,8 @@ struct links {
 };
 
 enum status links_init(struct links *l, struct self *self, const struct link_ops *ops, void *arg);
+/* Makes the links agree with self->founding. */
+enum status links_follow(struct links *l);
 void links_deinit(struct links *l);
 void links_tick(struct links *l, uint64_t now_ms);
 /* Closes all; nothing is dialled again. */
@@ -121,5 +124,7 @@ unsigned link_breaks(const struct link *l, uint64_t now_ms);
 enum status link_send_block(struct link *l, enum channel channel, const struct block *frame);
 enum status link_send_frame(struct link *l, enum channel channel, enum frame_kind kind,
                             struct bytes header, struct bytes payload);
+/* Sends our layout, unless it is only that of a founding or join file. NULL is ignored. */
+void link_send_layout(struct link *l);
 
 #endif

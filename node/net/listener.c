@@ -362,7 +362,7 @@ void listener_drop_peer(struct listener *l, node_id peer, uint64_t but_incarnati
     {
         struct session *s = container_of(at, struct session, link);
         if (s->kind == SESSION_PEER && s->greeted && s->peer == peer &&
-            s->incarnation != but_incarnation) {
+            (but_incarnation == 0 || s->incarnation != but_incarnation)) {
             connection_close(&s->connection, STATUS_CLOSED, "its process is gone");
         }
     }

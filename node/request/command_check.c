@@ -164,7 +164,8 @@ enum status command_check(struct bytes command, const struct asker *a,
     } else {
         *out_needs =
             (struct command_needs){command_level(m), command_cost(m, command.size), audited(m),
-                                   m->body_case == MQ__COMMAND__BODY_LEASE_ACQUIRE};
+                                   m->body_case == MQ__COMMAND__BODY_LEASE_ACQUIRE,
+                                   m->body_case == MQ__COMMAND__BODY_FOUNDING};
         s = rights_command(a, m, e);
     }
     arena_reset(&arena);

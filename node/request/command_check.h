@@ -13,6 +13,7 @@ struct command_needs {
     uint32_t cost;  /* the most that applying it may cost (storage/cost.h) */
     bool audited;   /* node/request/audit.h */
     bool reports;   /* a feed says it before it reports a user */
+    bool layout;    /* it has a new one, which the node must check against its own */
 };
 struct query_needs {
     const char *reader; /* as rights_query() */

@@ -9,6 +9,7 @@
 #include "node/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
+#include "proto/words.h"
 #include "proto/client.h"
 
 #define CONTROL_BYTES_MAX    8192u
@@ -131,6 +132,7 @@ enum status forward_answered(struct service *s, node_id from, const struct frame
                              .epoch = h->epoch,
                              .index = h->index,
                              .term = h->term,
+                             .cross_site = strcmp(h->durability, words_durability(true)) == 0,
                              .age_ms = h->age_ms};
         request_finish(r, &a);
     }

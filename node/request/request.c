@@ -15,6 +15,7 @@
 #include "node/request/audit.h"
 #include "node/request/route.h"
 #include "node/self.h"
+#include "proto/words.h"
 
 /* ---- life ---- */
 
@@ -92,6 +93,8 @@ static void request_release(struct request *r)
     buffer_deinit(&r->look.result);
     free(r->heap);
     r->heap = NULL;
+    block_unref(r->replacement);
+    r->replacement = NULL;
     list_remove(&r->link);
     if (s->free_n < FREE_REQUESTS_MAX) {
         list_push_back(&s->free, &r->link);
@@ -246,9 +249,8 @@ static void send_answer(struct request *r, const struct response *a)
     h.index = a->index;
     h.term = a->term;
     h.age_ms = a->age_ms;
-    char durability[] = "majority";
     if (a->outcome == MQ__OUTCOME__OUTCOME_APPLIED && r->header.op == MQ__OP__OP_SUBMIT) {
-        h.durability = durability;
+        h.durability = (char *)(uintptr_t)words_durability(a->cross_site);
     }
     must(mq__response_header__get_packed_size(&h) <= sizeof(packed));
     size_t size = mq__response_header__pack(&h, packed);
@@ -327,6 +329,14 @@ static void audit(struct request *r, const struct response *a)
                       : a->outcome == MQ__OUTCOME__OUTCOME_REFUSED ? status_name(a->status)
                                                                    : "unknown");
     }
+}
+
+void request_replace_payload(struct request *r, struct block *b)
+{
+    r->service->bytes += b->size - r->payload.size;
+    r->origin->request_bytes += b->size - r->payload.size;
+    r->replacement = b;
+    r->payload = (struct bytes){b->data, b->size};
 }
 
 void request_finish(struct request *r, const struct response *response)

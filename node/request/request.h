@@ -85,6 +85,7 @@ struct response {
     struct bytes payload;
     const char *leader; /* NULL = the leader that this node knows */
     uint64_t epoch, index, term, age_ms;
+    bool cross_site; /* a write: two sites have it */
 };
 
 struct request {
@@ -103,7 +104,8 @@ struct request {
     uint64_t client; /* the number of the connection that asks, at whichever node; 0 = this node */
     uint32_t cost;   /* of a command (storage/cost.h) */
     struct bytes payload;
-    uint8_t *heap; /* the payload, if it does not fit inside */
+    uint8_t *heap;             /* the payload, if it does not fit inside */
+    struct block *replacement; /* the payload, if this node has rewritten it */
     uint64_t deadline_ms, retry_ms;
     enum request_stage stage;
     enum status last_status; /* why it waits */
@@ -136,6 +138,8 @@ struct request *request_new_own(struct service *s, Mq__Op op, shard_id shard, st
                                 uint64_t deadline_ms,
                                 void (*done)(struct request *r, const struct response *response),
                                 void *arg);
+/* Takes b. Once, for a request that has its origin. */
+void request_replace_payload(struct request *r, struct block *b);
 void request_wait(struct request *r, enum status why);
 void request_finish(struct request *r, const struct response *response);
 void request_refuse(struct request *r, enum status s, const char *text);

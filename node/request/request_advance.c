@@ -10,6 +10,7 @@
 #include "node/loop.h"
 #include "node/request/forward.h"
 #include "node/self.h"
+#include "proto/refusal.h"
 
 enum status request_wait_status(enum status of_read)
 {
@@ -41,15 +42,26 @@ static Mq__Outcome outcome_of(const struct request *r, const struct shard_submit
                                                         : MQ__OUTCOME__OUTCOME_REFUSED;
 }
 
+/* "Conflict" alone does not tell a person what to do. */
+static const char *words_of_conflict(struct bytes result)
+{
+    Mq__Result *r = mq__result__unpack(NULL, result.size, result.data);
+    const char *text = r != NULL ? refusal_text(r->refusal) : NULL;
+    mq__result__free_unpacked(r, NULL);
+    return text;
+}
+
 static void submit_done(struct shard_submit *q)
 {
     struct request *r = container_of(q, struct request, submit);
-    struct response a = {.status = q->status, .index = q->index, .term = q->term};
+    struct response a = {
+        .status = q->status, .index = q->index, .term = q->term, .cross_site = q->cross_site};
     struct node_shard *ns = shards_find(r->service->shards, r->shard);
     must(r->stage == REQUEST_SUBMITTED);
     a.epoch = ns != NULL ? shard_get_options(ns->shard)->epoch.number : 0;
     if (q->result != NULL) {
         a.payload = (struct bytes){q->result->data, q->result->size};
+        a.text = q->status == STATUS_CONFLICT ? words_of_conflict(a.payload) : NULL;
     }
     if (q->outcome == SUBMIT_APPLIED && ns != NULL) {
         latency_add(&ns->writes, r->service->self->loop->now_ms,

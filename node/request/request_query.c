@@ -71,7 +71,8 @@ static void on_queried(struct job *j)
 {
     struct request *r = container_of(j, struct request, look.job);
     struct node_shard *ns = shards_find(r->service->shards, r->shard);
-    if (r->look.status == STATUS_TOO_BIG && r->look.job.lane == LANE_READ && scrub_start(r, ns)) {
+    if (r->look.status == STATUS_TOO_BIG && r->look.job.lane == LANE_READ && ns != NULL &&
+        scrub_start(r, ns)) {
         return;
     }
     if (r->look.status == STATUS_CORRUPT && r->look.job.lane == LANE_READ &&

@@ -106,7 +106,7 @@ void request_route(struct request *r)
 {
     const struct route *known = route_find(r->service->routes, r->header.user);
     struct node_shard *directory = shards_find(r->service->shards, SHARD_DIRECTORY);
-    if (known != NULL) {
+    if (known != NULL && shards_record(r->service->shards, known->shard_plus_one - 1) != NULL) {
         go_on(r, known->shard_plus_one - 1);
     } else if (directory == NULL) {
         request_wait(r, STATUS_NO_LEADER);

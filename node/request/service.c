@@ -8,7 +8,12 @@
 #include "base/log_line.h"
 #include "base/share.h"
 #include "node/config.h"
+#include "node/data/cluster_config.h"
+#include "node/data/founder.h"
+#include "node/data/layout.h"
+#include "node/data/user_rule.h"
 #include "node/loop.h"
+#include "node/net/link.h"
 #include "node/net/listener.h"
 #include "node/request/command_check.h"
 #include "node/request/feed_relay.h"
@@ -16,6 +21,7 @@
 #include "node/request/hint.h"
 #include "node/request/route.h"
 #include "node/self.h"
+#include "proto/unpack.h"
 
 #define ADMIN_COST (CLIENT_COST_MAX / 4 + 1) /* answers may be long: a client has four at once */
 
@@ -78,6 +84,35 @@ static enum status admit(struct service *s, const struct session *from, size_t b
     return s->self->draining ? STATUS_CLOSED : OK;
 }
 
+/* The directory would take a layout that no node can put in force. */
+static enum status check_layout(const struct service *s, const Mq__Founding *next, struct error *e)
+{
+    const Mq__Founding *now = s->self->founding->message;
+    if (next->version > now->version + 1 || s->self->me->role == ROLE_WITNESS) {
+        return error_set(e, STATUS_BUSY,
+                         "this node cannot sign that layout. What to do: ask another");
+    }
+    if (next->n_shards < now->n_shards &&
+        user_rules_check(&s->cluster_config->user_shards, next, e) != OK) {
+        return error_set(e, STATUS_CONFLICT, "the setting users.shard still names that shard");
+    }
+    return founding_check_next(now, next, e);
+}
+
+/* The first node does that, before it forwards the command. */
+static enum status sign_layout(struct request *r, struct error *e)
+{
+    Mq__Command *c = unpack(&mq__command__descriptor, NULL, r->payload, FIELDS_LONG_MAX);
+    enum status s = c != NULL ? check_layout(r->service, c->founding, e) : STATUS_NO_MEMORY;
+    struct block *b = s == OK ? layout_command(r->service->self, c->founding) : NULL;
+    mq__command__free_unpacked(c, NULL);
+    if (b == NULL) {
+        return e->status != OK ? s : error_set(e, STATUS_NO_MEMORY, "out of memory");
+    }
+    request_replace_payload(r, b);
+    return OK;
+}
+
 static enum status check_submit(struct request *r, struct error *e)
 {
     struct command_needs needs = {0};
@@ -89,7 +124,7 @@ static enum status check_submit(struct request *r, struct error *e)
         r->audited = needs.audited;
         r->reports = needs.reports;
     }
-    return s;
+    return s == OK && needs.layout && !r->header.forwarded ? sign_layout(r, e) : s;
 }
 
 static enum status check_query(struct request *r, struct error *e)
@@ -107,6 +142,34 @@ static enum status check_query(struct request *r, struct error *e)
     return s;
 }
 
+static bool another_serves(const struct service *s)
+{
+    const struct founding *f = s->self->founding;
+    for (uint32_t i = 0; i < f->nodes_n; i++) {
+        const struct link *l = links_find(s->links, f->nodes[i].node);
+        if (l != NULL && l->up && f->nodes[i].role == ROLE_DATA && !f->nodes[i].joining) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An emptied or joining node would let clients wait, while other nodes can answer. */
+static bool sends_away(struct request *r)
+{
+    struct session *from = r->origin;
+    if (from->kind != SESSION_CLIENT || r->header.op == MQ__OP__OP_ADMIN ||
+        !(r->service->founder->replaced ||
+          (r->service->self->me->joining && another_serves(r->service)))) {
+        return false;
+    }
+    request_refuse(r, STATUS_CLOSED, "this node has no data yet. What to do: ask another node");
+    if (from->identity.kind == TLS_HOST) {
+        connection_finish(&from->connection, OK, "this node has no data yet");
+    }
+    return true;
+}
+
 /* Admin requests, hints and statuses of feeds check the rights themselves, when they are
  * decoded. */
 static void dispatch(struct request *r)
@@ -120,6 +183,9 @@ static void dispatch(struct request *r)
     }
     if (e.status != OK) {
         request_refuse(r, e.status, e.text);
+        return;
+    }
+    if (sends_away(r)) {
         return;
     }
     switch (r->header.op) {

@@ -107,7 +107,7 @@ static void node_state(const struct observed_node *n, struct findings *f)
 {
     char span[SPAN_TEXT_SIZE];
     struct sentence s;
-    if (n->state != NODE_RUNNING) {
+    if (n->state != NODE_RUNNING && n->state != NODE_EMPTIED && !n->joining) {
         struct finding *at = findings_add(f, FINDING_NODE_STATE, SEVERITY_YELLOW, n->name);
         finding_text(at, &s);
         sentence_add(&s, "%s: ", n->name);
@@ -288,7 +288,10 @@ static void judge_states(const struct observation *o, unsigned place, struct fin
                      "clusterctl entry skip %s %llu --plan",
                      shard, (unsigned long long)worst->applied_index + 1);
     } else if (observation_votes_no_more(worst)) {
-        sentence_add(&s, "keep the other nodes up, because this copy may not vote again");
+        sentence_add(&s,
+                     "this copy may not vote again. Restart %s with an empty data directory, then: "
+                     "clusterctl member replace %s",
+                     node, node);
     } else if (outdated) {
         sentence_add(
             &s,

@@ -10,6 +10,12 @@ static bool gone(const struct observation *o, unsigned i)
     return i != o->self && !observation_alive(o, i);
 }
 
+/* Gone, although no operator expects that (changes.c). */
+static bool missed(const struct observation *o, unsigned i)
+{
+    return gone(o, i) && !o->nodes[i].joining && o->nodes[i].duty < DUTY_SUSPENDED;
+}
+
 /* ---- no majority ---- */
 
 static void heard_list(const struct observation *o, bool heard, struct sentence *s)
@@ -30,7 +36,7 @@ static void missing_list(const struct observation *o, struct sentence *s)
     struct name_list l = {.s = s};
     for (int i = observation_next_node(o, 0); i >= 0;
          i = observation_next_node(o, o->nodes[i].node)) {
-        if (o->nodes[i].role != ROLE_STANDBY && !o->nodes[i].speaks) {
+        if (o->nodes[i].role != ROLE_STANDBY && !o->nodes[i].voteless && !o->nodes[i].speaks) {
             name_list_add(&l, o->nodes[i].name);
         }
     }
@@ -343,6 +349,9 @@ static void node_down(const struct observation *o, unsigned i, struct findings *
     } else {
         sentence_add(&s, "look at the machine %s and the network to it", n->name);
     }
+    if (!frozen && !stopped) {
+        sentence_add(&s, ". If it is lost for good: clusterctl member replace %s", n->name);
+    }
     finding_avoid(at, &s);
     sentence_add(&s, frozen ? "start a second mailquorumd there" : "empty its data directory");
 }
@@ -385,7 +394,9 @@ static void site_down(const struct observation *o, unsigned first, unsigned node
         }
     }
     name_list_end(&l);
-    sentence_add(&s, "), or repair the network to it. It catches up by itself");
+    sentence_add(&s,
+                 "), or repair the network to it. It catches up by itself. For a lost node: "
+                 "clusterctl member replace NODE");
     finding_avoid(at, &s);
     sentence_add(&s, "empty or restore the data directories of %s", site);
 }
@@ -394,23 +405,24 @@ static void site_down(const struct observation *o, unsigned first, unsigned node
 static void judge_site(const struct observation *o, unsigned first, struct findings *f)
 {
     unsigned nodes = 0, away = 0, deaf = 0;
-    bool witness = true, standby = true;
+    bool witness = true, standby = true, expected = true;
     for (unsigned i = 0; i < o->nodes_n; i++) {
         if (observation_same_site(o, i, first)) {
             nodes++;
             away += gone(o, i) ? 1 : 0;
+            expected = expected && !missed(o, i);
             deaf += gone(o, i) && was_deaf(o, i) ? 1 : 0;
             witness = witness && o->nodes[i].role == ROLE_WITNESS;
             standby = standby && o->nodes[i].role == ROLE_STANDBY;
         }
     }
-    if (away == nodes && deaf == 0 && !standby) {
+    if (away == nodes && deaf == 0 && !standby && !expected) {
         site_down(o, first, nodes, witness, f);
         return;
     }
     for (int i = observation_next_node(o, 0); i >= 0;
          i = observation_next_node(o, o->nodes[i].node)) {
-        if (observation_same_site(o, (unsigned)i, first) && gone(o, (unsigned)i)) {
+        if (observation_same_site(o, (unsigned)i, first) && missed(o, (unsigned)i)) {
             node_down(o, (unsigned)i, f);
         }
     }

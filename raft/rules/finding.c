@@ -5,14 +5,15 @@
 const char *finding_name(enum finding_kind kind)
 {
     static const char *const names[FINDING_KINDS] = {
-        "TWO_LEADERS",   "DIVERGENCE",   "NO_QUORUM",     "SITE_DOWN",      "WITNESS_DOWN",
-        "DC_LINK_CUT",   "ASYMMETRIC",   "SOLE_SITE",     "WRITES_REFUSED", "NODE_FROZEN",
-        "NODE_DOWN",     "NODE_UNHEARD", "UNCONFIRMED",   "LINK_CUT",       "STARTING",
-        "QUORUM_LOST",   "NO_LEADER",    "QUORUM_MARGIN", "AMNESIA",        "OUTDATED",
-        "REPLICA_STATE", "NODE_STATE",   "DISK_LOW",      "TABLE_FULL",     "HELD",
-        "SLOW_DISK",     "CROWDED",      "LAG",           "CERT_RELOAD",    "CERT_EXPIRES",
-        "CLOCK_OFFSET",  "FLAPPING",     "STALE_LEADER",  "LEADER_MOVED",   "AWAY",
-        "STALLED",       "LEVEL",        "UNSEALED",
+        "TWO_LEADERS",  "DIVERGENCE",    "NO_QUORUM",     "SITE_DOWN",      "WITNESS_DOWN",
+        "DC_LINK_CUT",  "ASYMMETRIC",    "SOLE_SITE",     "WRITES_REFUSED", "DISK_EMPTY",
+        "NODE_FROZEN",  "NODE_DOWN",     "MEMBER_CHANGE", "SUSPENDED",      "DRAINED",
+        "NODE_UNHEARD", "UNCONFIRMED",   "LINK_CUT",      "STARTING",       "QUORUM_LOST",
+        "NO_LEADER",    "QUORUM_MARGIN", "AMNESIA",       "OUTDATED",       "REPLICA_STATE",
+        "NODE_STATE",   "DISK_LOW",      "TABLE_FULL",    "HELD",           "SLOW_DISK",
+        "CROWDED",      "LAG",           "CERT_RELOAD",   "CERT_EXPIRES",   "CLOCK_OFFSET",
+        "FLAPPING",     "STALE_LEADER",  "DURABILITY",    "LEADER_MOVED",   "AWAY",
+        "STALLED",      "LEVEL",         "UNSEALED",
     };
     return names[kind];
 }

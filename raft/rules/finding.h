@@ -23,8 +23,12 @@ enum finding_kind {
     FINDING_ASYMMETRIC,     /* one hears the other, and not the other way */
     FINDING_SOLE_SITE,      /* a site has entries that the others could not go on without */
     FINDING_WRITES_REFUSED, /* only one site would have them, and the cluster is not to go on so */
+    FINDING_DISK_EMPTY,     /* a node has lost its data directory */
     FINDING_NODE_FROZEN,    /* connections are taken, nothing answers */
     FINDING_NODE_DOWN,
+    FINDING_MEMBER_CHANGE,
+    FINDING_SUSPENDED,
+    FINDING_DRAINED,
     FINDING_NODE_UNHEARD,  /* not heard for a moment: stopped, or cut off */
     FINDING_UNCONFIRMED,   /* the observer hears a majority, and not the directory's leader */
     FINDING_LINK_CUT,      /* two nodes do not hear each other, and both live */
@@ -47,6 +51,7 @@ enum finding_kind {
     FINDING_CLOCK_OFFSET,
     FINDING_FLAPPING,     /* a link that comes and goes */
     FINDING_STALE_LEADER, /* one of an older term that does not know it yet: harmless */
+    FINDING_DURABILITY,   /* answers no longer wait for a second site */
     FINDING_LEADER_MOVED,
     FINDING_AWAY,     /* a shard is led from another site than it prefers */
     FINDING_STALLED,  /* a node stood still for a while */

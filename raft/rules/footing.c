@@ -32,6 +32,9 @@ static enum standing standing(const struct observation *o, const struct observed
     if (!observation_alive(o, r->place)) {
         return STANDING_DOWN;
     }
+    if (o->nodes[r->place].state == NODE_EMPTIED) {
+        return STANDING_SILENCED;
+    }
     switch (r->known ? r->state : SHARD_OPENING) {
         case SHARD_AMNESIA:
         case SHARD_REFUSED:
@@ -257,7 +260,8 @@ static void margin(const struct observation *o, const struct group *g, bool any,
     } else if (good == voters) {
         sentence_add(&t, "repair the links between its voters");
     } else {
-        sentence_add(&t, "keep the others up: these copies may not vote again: ");
+        sentence_add(&t,
+                     "run clusterctl member replace for these nodes, which may not vote again: ");
         list(o, g->first, STANDING_SILENCED, false, &t);
     }
     finding_avoid(at, &t);

@@ -83,7 +83,7 @@ struct observed_votes observation_votes(const struct observation *o)
 {
     struct observed_votes v = {0};
     for (unsigned i = 0; i < o->nodes_n; i++) {
-        bool votes = o->nodes[i].role != ROLE_STANDBY;
+        bool votes = o->nodes[i].role != ROLE_STANDBY && !o->nodes[i].voteless;
         v.all += votes ? 1 : 0;
         v.heard += votes && o->nodes[i].speaks ? 1 : 0;
     }

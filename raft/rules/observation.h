@@ -65,6 +65,10 @@ struct observed_node {
     node_id node;
     enum node_role role;
     char name[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1];
+    bool joining;
+    bool voteless; /* it has no vote now, whatever its role */
+    enum duty duty;
+    uint64_t until_ms; /* of the duty, Unix time */
     bool speaks;
     uint64_t said_age_ms; /* since its last words came; 0 for the observer */
     uint64_t up_ms;       /* how long it ran when it said them */
@@ -119,6 +123,7 @@ struct observed_shard {
                                   ever (AGE_UNKNOWN) */
     enum move_cause cause;
     bool protects; /* it refuses writes that only one site would have */
+    enum durability_state durability;
     struct {
         enum share_table table; /* in which the holder has all of its share; SHARE_NONE */
         uint64_t used, max, held;

@@ -1,5 +1,6 @@
 #include "raft/rules/verdict.h"
 
+#include "raft/rules/changes.h"
 #include "raft/rules/condition.h"
 #include "raft/rules/failure.h"
 #include "raft/rules/holders.h"
@@ -36,6 +37,7 @@ void verdict_judge(const struct observation *o, struct verdict *out_v)
         leaders_judge(o, &out_v->findings);
         holders_judge(o, &out_v->findings);
     }
+    changes_judge(o, &out_v->findings);
     condition_judge(o, &out_v->findings);
     findings_sort(&out_v->findings);
     survival_judge(o, &out_v->survival);

@@ -25,6 +25,7 @@ CLUSTER_BIN=$MQ_BUILD/bin
 . tests/lib/postfix.sh
 . tests/lib/mail_host.sh
 . tests/lib/suite.sh
+. tests/lib/members.sh
 postfix_available || { echo "Postfix and root are needed"; exit 77; }
 [[ $(dovecot_version) =~ ^2\.[34]$ ]] || { echo "Dovecot 2.3 or 2.4 is needed"; exit 77; }
 
@@ -237,6 +238,22 @@ kill -STOP "$(cluster_pid sh1)"
 after 'node sh1 is frozen' '^ORANGE .*site shanghai' WARNING
 kill -CONT "$(cluster_pid sh1)"
 after 'it goes on' "$safe" OK
+
+cluster_kill bj1 && rm -r "$CLUSTER_DIR/bj1/data" && cluster_start bj1
+after 'the disk of bj1 has died' '^ORANGE .*bj1 has come back with an empty data directory' WARNING
+follow_hint DISK_EMPTY >"$HOST/said" 2>&1 || fail "the hint does not help: $(<"$HOST/said")"
+after 'the printed command replaces it' "$safe" OK
+cluster_kill sh1
+after 'the machine sh1 has died' '^ORANGE .*site shanghai' WARNING
+# Each step is named by the one before.
+names() { { "${@:2}" 2>&1 || true; } | tr -s '\n ' ' ' | grep -q -e "$1" || fail "${*:2} does not say $1"; }
+names 'clusterctl member replace' cluster_ctl status
+names 'add --ca DIR' cluster_ctl member replace sh1
+names 'clusterctl join sh1.join' cluster_ctl member replace sh1 --ca "$CLUSTER_DIR/ca" --out "$HOST" --confirm sh1 --reason lost
+rm -r "$CLUSTER_DIR/sh1"
+names 'mailquorumd --config' "$CLUSTER_BIN/clusterctl" join "$HOST/sh1.join" --out "$CLUSTER_DIR/sh1"
+cluster_start sh1
+after 'a new machine joins' "$safe" OK
 
 new_user dora mx1
 deliver mx1 dora || fail "no mail for dora"

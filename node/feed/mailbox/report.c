@@ -76,7 +76,7 @@ static enum status pack(Mq__Report *r, struct buffer *out)
     Mq__Command c = MQ__COMMAND__INIT;
     c.body_case = MQ__COMMAND__BODY_REPORT;
     c.report = r;
-    return ask_pack(&c.base, out);
+    return pack_append(&c.base, out);
 }
 
 enum status report_encode_deleted(const struct report_box *box, struct buffer *out)

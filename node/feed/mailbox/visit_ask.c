@@ -23,7 +23,7 @@ static enum status build_cursors(struct visit *v, struct buffer *out)
     }
     q.body_case = MQ__QUERY__BODY_CURSORS;
     q.cursors = &body;
-    return ask_pack(&q.base, out);
+    return pack_append(&q.base, out);
 }
 
 static enum status build_mailboxes(struct visit *v, struct buffer *out)
@@ -37,7 +37,7 @@ static enum status build_mailboxes(struct visit *v, struct buffer *out)
     }
     q.body_case = MQ__QUERY__BODY_MAILBOXES;
     q.mailboxes = &body;
-    return ask_pack(&q.base, out);
+    return pack_append(&q.base, out);
 }
 
 static enum status build_deleted(struct visit *v, struct buffer *out)

@@ -28,7 +28,7 @@ static enum status build_query(struct queue_feed *q, struct buffer *out)
         m.body_case = MQ__QUERY__BODY_QUEUE_ITEMS;
         m.queue_items = &items;
     }
-    return ask_pack(&m.base, out);
+    return pack_append(&m.base, out);
 }
 
 static enum status build(struct ask *a, struct buffer *out)

@@ -73,11 +73,11 @@ static struct founding_greeting greetings[NODES_MAX];
     {                                                           \
         .heard = true, .blank = (is_blank), .knows_us = (knows) \
     }
-#define DECIDES(verdict)                                                               \
-    do {                                                                               \
-        struct founding f_ = three();                                                  \
-        char text_[256];                                                               \
-        CHECK_EQ(founding_decide(&f_, 1, greetings, text_, sizeof(text_)), (verdict)); \
+#define DECIDES(verdict)                                                                  \
+    do {                                                                                  \
+        struct founding f_ = three();                                                     \
+        char text_[256];                                                                  \
+        CHECK_EQ(founding_decide(&f_, 1, 7, greetings, text_, sizeof(text_)), (verdict)); \
     } while (0)
 
 static void I1_a_node_founds_when_all_founders_greeted_as_blank(void)

@@ -516,7 +516,7 @@ static void what_to_do_is_said_and_what_not_to_do(void)
     judge();
     CHECK_STR_EQ(w.verdict.next,
                  "bring back any node of beijing (bj1 bj2), or repair the network to it. It "
-                 "catches up by itself");
+                 "catches up by itself. For a lost node: clusterctl member replace NODE");
     CHECK_STR_EQ(w.verdict.avoid, "empty or restore the data directories of beijing");
     world(SH1);
     witness_and_site_lost();

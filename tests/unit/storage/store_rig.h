@@ -25,6 +25,13 @@
 
 #define RIG_MAP_BYTES (1ull << 30)
 
+#define CHECK_REFUSED(r, call, why)               \
+    do {                                          \
+        CHECK_EQ(call, refusal_status(why));      \
+        CHECK((r)->result != NULL);               \
+        CHECK_EQ((int)(r)->result->refusal, why); \
+    } while (0)
+
 struct rig {
     char root[256];
     char directory[512];

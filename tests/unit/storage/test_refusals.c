@@ -6,13 +6,6 @@
 #include "tests/unit/storage/queue_rig.h"
 #include "tests/unit/storage/stores_rig.h"
 
-#define CHECK_REFUSED(r, call, why)               \
-    do {                                          \
-        CHECK_EQ(call, refusal_status(why));      \
-        CHECK((r)->result != NULL);               \
-        CHECK_EQ((int)(r)->result->refusal, why); \
-    } while (0)
-
 #define BAD "\x01"
 
 static void names_and_texts(void)
@@ -63,6 +56,24 @@ static void foundings(void)
     c_founding.n_nodes = c_founding.n_shards = 1;
     c_founding.cluster_name = name;
     CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_FOUNDING_TOO_BIG);
+    name[1] = '\0';
+    shard.shard = 1;
+    CHECK_OK(rig_run(&r, &c));
+    RIG_COMMAND(a, USER_ASSIGN, user_assign, Mq__UserAssign, MQ__USER_ASSIGN__INIT);
+    a_user_assign.user = (char[]){"queue/mx1"};
+    a_user_assign.shard = 1;
+    CHECK_OK(rig_run(&r, &a));
+    shard.shard = a_user_assign.shard = 2;
+    c_founding.version = 2;
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_LAYOUT_CHANGED);
+    c_founding.version = 1;
+    CHECK_OK(rig_run(&r, &c));
+    CHECK_OK(rig_run(&r, &a)); /* the queue has lost its shard, and gets another */
+    a_user_assign.user = name;
+    CHECK_OK(rig_run(&r, &a));
+    shard.shard = 3;
+    c_founding.version = 2;
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_SHARD_HAS_USERS);
     free(name);
     rig_close(&r);
 }

@@ -82,6 +82,35 @@ static bool should_end(struct rig *r)
     return end;
 }
 
+static void a_user_moves_only_if_the_feeds_can_report_all_again(void)
+{
+    struct rig r;
+    char ada[] = "ada", bo[] = "bo";
+    RIG_COMMAND(c, USER_REMOVE, user_remove, Mq__UserRemove, MQ__USER_REMOVE__INIT);
+    c_user_remove.user = ada;
+    c_user_remove.to = 2;
+    stand(&r, 1);
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_MOVE_ENTRIES);
+    c_user_remove.user = bo;
+    owner_at(&r, bo, "beijing");
+    CHECK_OK(lease_at(&r, bo, "bj", "beijing"));
+    CHECK_OK(report_box(&r, bo, 1, false, false));
+    CHECK_OK(report_box(&r, bo, 1, true, true));
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_MOVE_UNSETTLED);
+    CHECK_OK(report_box(&r, bo, 1, false, false));
+    ticks_until_done(&r);
+    r.time_ms += 600000;
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_MOVE_SILENT);
+    CHECK_OK(lease_at(&r, bo, "bj", "beijing"));
+    CHECK_OK(report_box(&r, bo, 2, false, false));
+    CHECK_OK(rig_run(&r, &c));
+    ticks_until_done(&r);
+    CHECK_OK(user_remove(&r, bo, true, false)); /* as a coordinator does after a crash */
+    CHECK_EQ(r.result->user->shard, 2);
+    CHECK(strcmp(r.result->user->site, "beijing") == 0);
+    rig_close(&r);
+}
+
 static void a_removed_user_is_gone_with_all_mail_and_entries(void)
 {
     struct rig r;
@@ -170,6 +199,7 @@ static void a_renamed_user_keeps_mail_and_entries(void)
 
 CHECK_MAIN
 {
+    RUN(a_user_moves_only_if_the_feeds_can_report_all_again);
     RUN(a_removed_user_is_gone_with_all_mail_and_entries);
     RUN(a_user_without_mail_ends_after_a_month);
     RUN(held_mail_ends_after_a_month_only_if_its_feed_still_reports);

@@ -1,0 +1,36 @@
+#include "proto/layout.h"
+
+Mq__FoundingNode *layout_node(const Mq__Founding *f, node_id node)
+{
+    for (size_t i = 0; i < f->n_nodes; i++) {
+        if (f->nodes[i]->node == node) {
+            return f->nodes[i];
+        }
+    }
+    return NULL;
+}
+
+Mq__FoundingShard *layout_shard(const Mq__Founding *f, shard_id shard)
+{
+    for (size_t i = 0; i < f->n_shards; i++) {
+        if (f->shards[i]->shard == shard) {
+            return f->shards[i];
+        }
+    }
+    return NULL;
+}
+
+Mq__FoundingMember *layout_member(const Mq__FoundingShard *shard, node_id node)
+{
+    for (size_t i = 0; i < shard->n_members; i++) {
+        if (shard->members[i]->node == node) {
+            return shard->members[i];
+        }
+    }
+    return NULL;
+}
+
+bool binary_equal(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
+}
