@@ -388,7 +388,7 @@ static void summary_format(const struct cluster_view *v, const char *source, str
         snprintf(s->summary, sizeof(s->summary), "MAIL_ONCE: %s. %s", mail, cluster);
     } else if (well) {
         s->told = severity == SEVERITY_BLUE;
-        snprintf(s->summary, sizeof(s->summary), "%s. %s. %s", mail, cluster, source);
+        text_format(s->summary, sizeof(s->summary), "%s. %s. %s", mail, cluster, source);
     } else if (severity == SEVERITY_OK) {
         snprintf(s->summary, sizeof(s->summary), "%s. %s", mail, cluster);
     } else {

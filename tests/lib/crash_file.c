@@ -57,19 +57,13 @@ void crash_file_free(struct fs_inode *inode)
     free(inode);
 }
 
-static void read_sector(const struct fs_inode *inode, uint64_t number, uint8_t *out)
-{
-    memset(out, 0, FS_SECTOR);
-    must(pread(inode->fd, out, FS_SECTOR, (off_t)(number * FS_SECTOR)) >= 0);
-}
-
 static void write_raw(const struct fs_inode *inode, const void *data, size_t size, uint64_t at)
 {
     must(crash_fs_raw_pwrite(inode->fd, data, size, at) == (ssize_t)size);
 }
 
 /* Saves what a sector holds, before it changes. */
-static void save(struct fs_inode *inode, uint64_t number)
+static void save_sector(struct fs_inode *inode, uint64_t number, const uint8_t *holds)
 {
     if (number >= inode->sectors_n) {
         uint64_t n = inode->sectors_n == 0 ? 1024 : inode->sectors_n;
@@ -86,7 +80,7 @@ static void save(struct fs_inode *inode, uint64_t number)
     if (s != NULL) {
         /* Each of the contents meanwhile is equally likely to be the one remembered. */
         if (random_below(&inode->fs->random, s->writes) == 0) {
-            read_sector(inode, number, s->between);
+            memcpy(s->between, holds, FS_SECTOR);
         }
         s->writes++;
         s->clean = false;
@@ -99,11 +93,22 @@ static void save(struct fs_inode *inode, uint64_t number)
     }
     s = malloc(sizeof(*s));
     must(s != NULL);
-    read_sector(inode, number, s->durable);
+    memcpy(s->durable, holds, FS_SECTOR);
     s->writes = 1;
     s->clean = false;
     inode->sectors[number] = s;
     inode->dirty[inode->dirty_n++] = number;
+}
+
+/* One read for all sectors, because a system call for each took a fifth of the simulator's time. */
+static void save(struct fs_inode *inode, uint64_t first, uint64_t n)
+{
+    uint8_t *old = calloc(n, FS_SECTOR);
+    must(old != NULL && pread(inode->fd, old, n * FS_SECTOR, (off_t)(first * FS_SECTOR)) >= 0);
+    for (uint64_t i = 0; i < n; i++) {
+        save_sector(inode, first + i, old + i * FS_SECTOR);
+    }
+    free(old);
 }
 
 static void put(struct fs_inode *inode, const uint8_t *data, size_t size, uint64_t at)
@@ -111,9 +116,7 @@ static void put(struct fs_inode *inode, const uint8_t *data, size_t size, uint64
     if (size == 0) {
         return;
     }
-    for (uint64_t s = at / FS_SECTOR; s <= (at + size - 1) / FS_SECTOR; s++) {
-        save(inode, s);
-    }
+    save(inode, at / FS_SECTOR, (at + size - 1) / FS_SECTOR + 1 - at / FS_SECTOR);
     write_raw(inode, data, size, at);
     if (at + size > inode->size) {
         inode->size = at + size;
@@ -154,7 +157,7 @@ bool crash_file_truncate(struct fs_inode *inode, uint64_t size)
     }
     if (size < inode->size) {
         for (uint64_t s = size / FS_SECTOR; s <= (inode->size - 1) / FS_SECTOR; s++) {
-            save(inode, s);
+            save(inode, s, 1);
         }
     }
     must(syscall(SYS_ftruncate, inode->fd, (off_t)size) == 0);

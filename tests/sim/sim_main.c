@@ -10,9 +10,10 @@
  * --sites: two data sites and a witness; one site falls behind, and one is destroyed for good.
  * --members: nodes are replaced, suspended, removed and added all the time.
  * --sealed: the commands of mail shards are encrypted in the log, as in a real cluster.
- * Each seed of the last two is a process of its own: a crash of it is a violation like any other. Exit code 1 for a violation
+ * Seeds run in child processes: a crash of it is a violation like any other. Exit code 1 for a violation
  * (with --plant and --plants: for none). */
 #include <getopt.h>
+#include <malloc.h>
 #include <math.h>
 #include <signal.h>
 #include <stdio.h>
@@ -27,6 +28,7 @@
 #include "tests/sim/world.h"
 
 #define JOBS_MAX      16
+#define BATCH_SEEDS   25 /* in one process, when --count is large: fresh memory costs most */
 #define PLANT_SECONDS 120.0
 
 struct result {
@@ -166,13 +168,20 @@ static void remove_leftovers(pid_t pid)
     }
 }
 
+static struct world_options world_of(const struct arguments *a, uint64_t seed)
+{
+    struct world_options o = a->world;
+    o.seed = seed;
+    o.nodes = o.nodes != 0 ? o.nodes : default_nodes(seed);
+    o.chaos_ms = o.chaos_ms != 0 ? o.chaos_ms : default_chaos_ms(seed);
+    return o;
+}
+
 static void start_child(struct many *m, unsigned slot)
 {
     struct world_options *o = &m->worlds[slot];
-    *o = m->a->world;
-    o->seed = m->next++;
-    o->nodes = o->nodes != 0 ? o->nodes : default_nodes(o->seed);
-    o->chaos_ms = o->chaos_ms != 0 ? o->chaos_ms : default_chaos_ms(o->seed);
+    *o = world_of(m->a, m->next);
+    m->next += m->next + m->a->jobs * BATCH_SEEDS <= m->a->from + m->a->count ? BATCH_SEEDS : 1;
     memset(&m->results[slot], 0, sizeof(m->results[slot]));
     fflush(stdout);
     pid_t pid = fork();
@@ -183,7 +192,10 @@ static void start_child(struct many *m, unsigned slot)
             must(freopen("/dev/null", "w", stderr) != NULL);
         }
         catch_signals(o);
-        world_run(o, &m->results[slot].stats, &m->results[slot].trace);
+        for (struct world_stats stats; o->seed < m->next; *o = world_of(m->a, o->seed + 1)) {
+            world_run(o, &stats, &m->results[slot].trace);
+            add(&m->results[slot].stats, &stats);
+        }
         m->results[slot].finished = true;
         fflush(stdout);
         _exit(0);
@@ -378,6 +390,8 @@ int main(int argc, char **argv)
 {
     struct arguments a = {.jobs = 1, .from = 1};
     setvbuf(stdout, NULL, _IOLBF, 0);
+    mallopt(M_MMAP_THRESHOLD, 32 << 20); /* a node that restarts uses the same pages again */
+    mallopt(M_TRIM_THRESHOLD, 1 << 30);
     if (!parse(argc, argv, &a)) {
         return usage();
     }
@@ -387,7 +401,6 @@ int main(int argc, char **argv)
     if (!a.seed_given) {
         return run_many(&a);
     }
-    a.world.nodes = a.world.nodes != 0 ? a.world.nodes : default_nodes(a.world.seed);
-    a.world.chaos_ms = a.world.chaos_ms != 0 ? a.world.chaos_ms : default_chaos_ms(a.world.seed);
+    a.world = world_of(&a, a.world.seed);
     return run_one(&a);
 }
