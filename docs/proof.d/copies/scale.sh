@@ -13,7 +13,7 @@ CLUSTER_BIN=$MQ_BUILD/bin
 . tests/lib/suite.sh
 mapfile -t USERS < <(seq -f 'u%g@beijing.test' "${1:-200}")
 MESSAGES=$((${#USERS[@]} * 5000)) HUGE=huge@beijing.test FEED_KIB_MAX=65536
-D=$(mktemp -d /tmp/mqcs.XXXXXX) && chmod 711 "$D" # Dovecot has users of its own
+D=$(mktemp -dt mqcs.XXXXXX) && chmod 711 "$D" # Dovecot has users of its own
 trap 'two_sites_end; rm -rf "$D"' EXIT
 trap 'exit 1' TERM INT
 fail() {
@@ -59,7 +59,7 @@ echo "they are copied: $rate a second, $processor_us microseconds of processor e
 mkdir "$D/small" && ln -s ../beijing/run "$D/small/run" && printf '%s\n' "${USERS[@]:0:20}" >"$D/small/users"
 delay_ms() { tests/bench/copy-delay "$D/small" "$D/shanghai" 5 20 | cut -d. -f1; }
 huge_is_under_way() { [[ -d $D/shanghai/home/$HUGE/Maildir/cur && $(left) -gt 1000 ]]; }
-alone=$(delay_ms) && fill $HUGE 100000 . && cluster_ctl mailbox touch $HUGE >/dev/null &&
+alone=$(delay_ms) && fill $HUGE 100000 . &&
     until_ 300 huge_is_under_way && first=$(delay_ms) && until_ 900 left_is 0 || fail "the huge Maildir is not copied"
 for _ in {1..20}; do deliver beijing $HUGE 1 && sleep 1; done &
 later=$(delay_ms) && wait $! && until_ 300 left_is 0 || fail "new mail is not copied"
