@@ -234,6 +234,8 @@ static void on_opened(struct job *j)
     if (c->status != OK) {
         free(c->pin);
         c->pin = NULL;
+    } else if (c->pin->descriptor.configuration == NULL) { /* a new replica that is still empty */
+        c->status = STATUS_NOT_FOUND;
     }
     if (c->freed) {
         free_abandoned(c);

@@ -22,7 +22,7 @@ struct engine {
     bool started;
     bool stepping; /* inside carry_out */
     uint64_t now;
-    uint64_t last_tick;
+    uint64_t last_tick, leader_heard;
     uint64_t commit;    /* own maximum */
     uint64_t committed; /* as told at the start: the library does not know it yet */
 

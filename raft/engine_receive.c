@@ -219,6 +219,8 @@ static enum status receive_vote(struct engine *e, const struct engine_message *m
     if (standby == NULL) {
         return message_run(e, m, &to, &step);
     }
+    /* A standby has no election timeout, so it would stay loyal to a silent leader for ever. */
+    to.request_vote.disrupt_leader |= e->now - e->leader_heard >= e->raft.election_timeout;
     standby->role = RAFT_VOTER;
     enum status status = message_run(e, m, &to, &step);
     standby->role = RAFT_STANDBY;
@@ -298,6 +300,9 @@ enum status engine_receive(struct engine *e, uint64_t now_ms, const struct engin
         return STATUS_MALFORMED;
     }
     engine_time_set(e, now_ms);
+    if (m->kind == MESSAGE_APPEND && m->term >= e->raft.current_term) {
+        e->leader_heard = e->now;
+    }
     switch (m->kind) {
         case MESSAGE_VOTE:
             return receive_vote(e, m);

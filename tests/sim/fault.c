@@ -149,7 +149,7 @@ static void disk_full(struct world *w)
 static void sync_fails(struct world *w)
 {
     struct sim_node *n = any_up(w);
-    if (n != NULL) {
+    if (n != NULL && (!w->o.members || members_settled(w))) { /* or it may have the last state */
         world_note(w, "sim: n%u a sync will fail", n->id);
         crash_fs_fail_sync(n->fs, world_between(w, 1, 30));
         n->injected = true;

@@ -213,6 +213,9 @@ static void on_order(struct event *e)
     }
     world_event(w, world_between(w, 50000, 700000), on_order);
     bool settled = members_settled(w), dies = settled && world_chance(w, 500000);
+    for (uint32_t i = 0; i < w->nodes_n; i++) {
+        dies = dies && !w->nodes[i].injected && w->nodes[i].lost == 0;
+    }
     if (!settled && (!w->shards[0].changed || world_chance(w, 600000))) {
         return;
     }

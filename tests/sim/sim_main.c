@@ -217,8 +217,8 @@ static void reap(struct many *m)
             r->stats.violations++;
             remove_leftovers(pid);
             if (m->a->world.plant == NULL) {
-                printf("VIOLATION seed %llu nodes %u: its process ended with %s %d\n",
-                       (unsigned long long)m->worlds[slot].seed, m->worlds[slot].nodes,
+                printf("VIOLATION in the seeds from %llu: their process ended with %s %d\n",
+                       (unsigned long long)m->worlds[slot].seed,
                        WIFSIGNALED(status) ? "signal" : "code",
                        WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
             }

@@ -60,6 +60,10 @@ judge "a site is level with the start of the witness's log, and goes on from the
 
 "$MQ_BUILD_ASAN/sim" --members --minutes 0.3 --seconds 8 --jobs 2 --from "$from"
 judge "members change beside all other faults"
+"$MQ_BUILD_GCC/sim" --members --seconds 5 --seed 6986
+judge "a new replica that is still empty gives no copy"
+"$MQ_BUILD_GCC/sim" --members --seconds 5 --seed 5117
+judge "a replica that has missed its promotion votes when its leader is gone"
 
 if [[ -z $MQ_QUICK ]]; then
     "$MQ_BUILD_GCC/sim" --minutes 0.5 --jobs 2 --from $((from + 500000)) >"$MQ_TMP/gcc" 2>&1

@@ -663,13 +663,21 @@ static void a_standby_votes_when_it_is_asked(void)
                                  .term = 2,
                                  .version = 2,
                                  .vote = {.candidate = 2, .last_index = 2, .last_term = 1}};
+    struct engine_message heartbeat = {.kind = MESSAGE_APPEND,
+                                       .from = 2,
+                                       .to = 1,
+                                       .term = 1,
+                                       .append = {.prev_index = 1, .prev_term = 1}};
     struct engine *e;
     bool granted = false;
 
     CHECK_OK(engine_new(&(struct engine_options){1, 500, 50, 8, 7, note_grant, &granted}, &e));
     CHECK_OK(engine_configuration_encode(&c, &first.payload));
     CHECK_OK(engine_start(e, 1000, &start));
-    CHECK_OK(engine_receive(e, 1001, &ask));
+    CHECK_OK(engine_receive(e, 1001, &heartbeat));
+    CHECK_OK(engine_receive(e, 1500, &ask));
+    CHECK(!granted);
+    CHECK_OK(engine_receive(e, 1501, &ask));
     CHECK(granted);
     engine_get_configuration(e, &c);
     CHECK_EQ(c.members[0].role, MEMBER_STANDBY);
