@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/log_line.h"
 #include "node/admin/own_view.h"
 #include "node/admin/task.h"
@@ -89,7 +90,10 @@ static void on_closed(uv_handle_t *h)
         n->due_ms = self->loop->now_ms + NOTIFIER_AGAIN_MS;
     } else if (told) {
         log_info("event=notify.told severity=%s", severity_name(n->seen));
-        n->admin->own_view->noticed = n->seen;
+        struct own_view *own = n->admin->own_view;
+        uint64_t wall_ms = clock_wall_ms(&clock_system);
+        own->noticed = n->seen;
+        own->noticed_ms = wall_ms > own->noticed_ms ? wall_ms : own->noticed_ms + 1;
     }
 }
 
@@ -100,9 +104,12 @@ void notifier_tick(struct notifier *n, const struct admin *admin, uint64_t now_m
     if (directory->leader != 0 || n->led_ms == 0 || !admin->self->founded) {
         n->led_ms = now_ms;
     }
-    const Mq__NodeView *leader = view_last(admin->views, directory->leader);
-    if (leader != NULL) {
-        admin->own_view->noticed = leader->noticed;
+    for (node_id i = 1; i <= NODES_MAX && directory->leader != 0; i++) {
+        const Mq__NodeView *other = view_last(admin->views, i);
+        if (other != NULL && other->noticed_ms > admin->own_view->noticed_ms) {
+            admin->own_view->noticed = other->noticed;
+            admin->own_view->noticed_ms = other->noticed_ms;
+        }
     }
     if (admin->self->config->notify_command[0] == '\0' || now_ms < n->due_ms) {
         return;

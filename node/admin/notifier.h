@@ -4,9 +4,9 @@
  *          cluster into one sentence, and the pager must say what the screen says
  *   tell   two looks in a row have a new severity: the command runs. If it fails, it runs again
  *
- * The leader of the directory does this. The others hear from it what it told last, so that the
- * next leader does not repeat it. A node that knows no leader for NOTIFIER_ALONE_MS speaks for
- * itself. */
+ * The leader of the directory does this. A node that knows no leader for NOTIFIER_ALONE_MS speaks
+ * for itself. All nodes pass on what was told last, so the next leader does not repeat an alarm,
+ * and ends one that another node has raised. */
 #ifndef MQ_NODE_NOTIFIER_H
 #define MQ_NODE_NOTIFIER_H
 

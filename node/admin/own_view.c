@@ -232,6 +232,7 @@ static void fill_node(struct own *o)
     v->layout = self->founding->message->version;
     v->blank_disk = self->data->founded ? 0 : self->data->disk_id;
     v->noticed = from->noticed;
+    v->noticed_ms = from->noticed_ms;
     v->details = self->data->founded ? v->details : from->founder->text;
     v->up_ms = o->now_ms - from->started_ms;
     v->stalled = from->stall_end_ms != 0;

@@ -39,7 +39,8 @@ struct own_view {
     struct job disk_job;
     bool disk_running;
     uint64_t disk_free_bytes, disk_total_bytes, work_free_bytes, work_total_bytes;
-    uint32_t noticed; /* the severity that notify_command got last (notifier.h) */
+    uint32_t noticed;    /* the severity that notify_command got last (notifier.h) */
+    uint64_t noticed_ms; /* wall clock; it only rises */
 };
 
 void own_view_tick(struct own_view *v, uint64_t now_ms);

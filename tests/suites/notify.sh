@@ -24,6 +24,7 @@ another_leader() { # the pause lets it look three times
     until_ 20 cluster_ctl drain "$(cluster_leader directory)" && sleep 7 && [[ -z $(cut -d: -f1 "$PAGES" | uniq -d) ]]
 }
 check the_next_leader_does_not_repeat_it another_leader
+cluster_ctl drain bj1 >/dev/null # so another node must end its alarm
 cluster_kill sh1
 check a_node_without_a_leader_speaks_for_itself until_ 90 told 'red: .*bj1'
 cluster_start sh1 sz1
