@@ -536,6 +536,7 @@ static void peer_hello(struct line *l, ProtobufCBinaryData founding_id)
     h.cluster_id = (ProtobufCBinaryData){16, u.bytes};
     h.founding_id = founding_id.len > 0 ? founding_id : h.cluster_id;
     h.node = o_id;
+    h.incarnation = 1;
     h.name = (char *)(uintptr_t)o_name;
     size_t size = mq__peer_hello__pack(&h, packed);
     line_frame(l, FRAME_PEER_HELLO, (struct bytes){packed, size}, (struct bytes){NULL, 0});

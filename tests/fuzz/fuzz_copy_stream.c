@@ -182,6 +182,25 @@ enum status caller_dial(struct caller *c, const char *node, const char *address,
     return OK;
 }
 
+/* Other commands need these three. The linker must not take proto/tls.c for them. */
+enum status tls_context_new(const char *ca_file, const char *certificate_file, const char *key_file,
+                            struct tls_context **out_c, struct error *e)
+{
+    (void)ca_file, (void)certificate_file, (void)key_file, (void)out_c, (void)e;
+    return STATUS_TLS;
+}
+
+const struct tls_identity *tls_context_identity(const struct tls_context *c)
+{
+    (void)c;
+    return NULL;
+}
+
+void tls_context_free(struct tls_context *c)
+{
+    (void)c;
+}
+
 enum status tls_new(struct tls_context *c, bool server, const char *const *alpns,
                     struct tls **out_t)
 {

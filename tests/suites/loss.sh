@@ -17,7 +17,7 @@ declare -A feed=()
 
 clean_up() {
     local site
-    for site in "${!feed[@]}"; do kill "${feed[$site]}" 2>/dev/null; done
+    for site in "${!feed[@]}"; do kill "${feed[$site]}" && kill -CONT "${feed[$site]}"; done 2>/dev/null
     cluster_cleanup
     for site in beijing shanghai; do [[ ! -f $D/$site/dovecot.conf ]] || dovecot_stop "$D/$site"; done
     rm -rf "$D"
@@ -190,10 +190,12 @@ lacks() { ctl_json home show anna | jq -e '.data.stores[] | select(.store == "sh
 until_ok 20 "what the copy of anna lacks" lacks
 jq -e '.data.copies_behind_seconds > 0' "$D/report.json" >/dev/null || bad "since when copies lack messages"
 cluster_ctl home set anna --to shanghai-store --confirm shanghai-store --reason test >"$D/said" 2>&1 && bad "two homes that take mail"
+kill -STOP "${feed[shanghai]}" # or it would carry the plan out
 cluster_ctl home set anna --to shanghai-store --confirm shanghai-store --reason test --old-host-is-off test >"$D/said" 2>&1 || bad "home set"
 until_ok 20 "the next home" home_is beijing-store shanghai-store
 cluster_ctl home set anna --to beijing-store --confirm beijing-store --reason test >"$D/said" 2>&1 || bad "home set back"
 until_ok 20 "the plan is taken back" home_is beijing-store ''
+kill -CONT "${feed[shanghai]}"
 ok "anna's home is where she was reported first; another one is planned, and the plan is taken back"
 copy_all
 until_ok 30 "after copying again" report_equals_truth bj2

@@ -27,7 +27,8 @@ two_sites_start "$D" $ANNA $BOSS || exit 1
 save() { { printf 'Subject: x\n\n' && head -c "${3:-10}" /dev/urandom | base64; } | at beijing save -u "$1" -m "$2"; }
 beijing_has() { { cluster_ctl -o json copy status || true; } | jq -e ".data.stores[] | select(.store == \"beijing\") | $1" >/dev/null; }
 says() { [[ $(cluster_ctl "${@:2}" 2>&1 | tr -s ' \n' ' ') == *$1* ]]; }
-off() { cluster_ctl copy off --confirm beijing --reason test && until_ 30 beijing_has '.to == null'; }
+feed_is_off() { [[ $(grep event=copy.partner "$D/feed-beijing.log" | tail -n 1) == *'to=""' ]]; }
+off() { cluster_ctl copy off --confirm beijing --reason test && until_ 30 feed_is_off && until_ 30 beijing_has '.to == null'; }
 public_at() { at "$1" -f tab fetch -u $ANNA 'mailbox uid guid' mailbox 'Public/*'; }
 public_is_equal() { [[ $(public_at beijing) == *Public/News* && $(public_at beijing) == "$(public_at shanghai)" ]]; }
 
