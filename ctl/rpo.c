@@ -47,7 +47,7 @@ void rpo_sum(const struct cluster_view *v, struct rpo *out_r)
 static void site_show(const struct rpo *r, const struct rpo_site *x, uint64_t now_ms,
                       struct screen *s, json_t *sites)
 {
-    char behind[SPAN_TEXT_SIZE] = "?", size[SPAN_TEXT_SIZE];
+    char behind[SPAN_TEXT_SIZE] = "perhaps", size[SPAN_TEXT_SIZE];
     bool known = r->whole && x->unpositioned == 0 && x->complete_ms != 0;
     uint64_t behind_ms = now_ms > x->complete_ms ? now_ms - x->complete_ms : 0;
     if (known) {

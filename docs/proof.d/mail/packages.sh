@@ -178,6 +178,25 @@ hartbeat = 1s" >>/etc/mailquorum/mailquorumd.conf && systemctl start mailquorumd
     holds "a mistake in the configuration ends it with 78, and it is not tried again"
 }
 
+# docs/members.md. The pager writes into the one directory that the sandbox of a node shares with us.
+a_dead_machine_pages_and_is_replaced() {
+    [[ -n $SYSTEMD ]] || return 0
+    local node
+    for node in $NODES; do
+        on "$node" 'printf "#!/bin/sh\necho \$* >>/run/mailquorum/pages\n" >/usr/local/bin/page && chmod 755 /usr/local/bin/page &&
+            printf "[node]\nnotify_command = /usr/local/bin/page\n" >>/etc/mailquorum/mailquorumd.conf && systemctl restart mailquorumd'
+    done
+    on wit1 'systemctl disable --now mailquorumd && rm -r /var/lib/mailquorum /etc/mailquorum/*'
+    on sh1 'systemctl stop mailquorumd' # the witness alone is only yellow, as the mail is already
+    paged() { for node in $NODES; do ! on "$node" 'grep -sE "^(orange|red)" /run/mailquorum/pages' || return 0; done; false; }
+    eventually 90 paged || fail "nobody is paged: $(on bj1 'journalctl -u mailquorumd -n 5')"
+    on sh1 'systemctl start mailquorumd' && sleep 10
+    on admin "cd /srv/mailquorum && clusterctl member replace wit1 --ca mail-prod/ca --confirm wit1 --reason 'machine lost' &&
+        scp wit1.join root@wit1: && rm wit1.join && ssh root@wit1 'clusterctl join wit1.join && rm wit1.join' &&
+        clusterctl member watch && clusterctl status --exit-when-healthy --timeout 60s" || { fail "the witness is not replaced"; return; }
+    holds "a dead machine pages, and clusterctl join starts its successor"
+}
+
 mail_is_known() {
     local want got
     want=$(on mx1 'doveadm -f tab mailbox status -u anna@example.org "messages uidnext" INBOX' | tail -n 1 | cut -f2-)
@@ -263,6 +282,7 @@ release() {
     service_state
     watchdog_restarts
     bad_configuration_stays_down
+    a_dead_machine_pages_and_is_replaced
     section 8 "$layout" purge || return
     purge_holds
     SAID+=("Debian $version: $layout nodes $([[ -n $SYSTEMD ]] && echo 'under systemd' || echo 'by hand, no systemd in containers here')")
