@@ -58,6 +58,7 @@ struct shard_peer {
     enum fitness_grade fitness;   /* as it last said */
     bool log_full;                /* a witness, as it last said */
     uint64_t copying, copying_ms; /* index of the copy that it fetches, and when it last said so */
+    uint64_t read_index, read_index_told; /* the commit index that its readers need, and got */
 };
 
 #define MOVES_KEPT 16

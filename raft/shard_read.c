@@ -190,8 +190,31 @@ static void start_round(struct shard *s)
     s->peers[s->self].round = r->round.number;
     list_splice(&r->in_round, &r->waiting);
     list_splice(&r->remote_in_round, &r->remote_waiting);
+    list_each(n, &r->remote_in_round)
+    {
+        int member = shard_member_find(s, container_of(n, struct remote_read, link)->from);
+        if (member >= 0) {
+            s->peers[member].read_index = s->commit;
+        }
+    }
     send_round(s);
     check_round(s);
+}
+
+/* A follower applies only what it knows to be committed. Its reader must not wait for the next
+ * regular heartbeat, so the follower gets one as soon as it has the entries. */
+static void tell_commit(struct shard *s)
+{
+    for (uint32_t i = 0; i < s->o.members_n; i++) {
+        struct shard_peer *p = &s->peers[i];
+        struct engine_message m;
+        if (p->read_index > p->read_index_told &&
+            engine_heartbeat(s->engine, p->replica, &m) == OK &&
+            m.append.prev_index >= p->read_index) {
+            p->read_index_told = p->read_index;
+            shard_send_message(s, &m);
+        }
+    }
 }
 
 /* ---- others ---- */
@@ -235,6 +258,7 @@ void shard_reader_turn(struct shard *s)
 {
     if (s->role == ENGINE_LEADER) {
         start_round(s);
+        tell_commit(s);
     } else {
         ask_leader(s);
     }

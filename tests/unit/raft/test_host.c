@@ -21,6 +21,20 @@ static void a_write_is_applied_everywhere_and_a_read_sees_it(void)
     end();
 }
 
+static void a_read_on_a_follower_does_not_wait_for_the_next_heartbeat(void)
+{
+    begin();
+    for (int i = 0; i < 10; i++) {
+        struct shard_read r = {.deadline_ms = UINT64_MAX, .done = on_read};
+        write_some(1);
+        answered = 0;
+        shard_read(host_find_shard(nodes[leader() % NODES + 1].host, SHARD), &r);
+        run(10);
+        CHECK_EQ(answered, 1);
+    }
+    end();
+}
+
 static void a_killed_leader_is_replaced_and_comes_back(void)
 {
     begin();
@@ -399,6 +413,7 @@ static void without_its_round_such_a_read_would_be_answered(void)
 CHECK_MAIN
 {
     RUN(a_write_is_applied_everywhere_and_a_read_sees_it);
+    RUN(a_read_on_a_follower_does_not_wait_for_the_next_heartbeat);
     RUN(a_killed_leader_is_replaced_and_comes_back);
     RUN(all_start_again_from_disk);
     RUN(leadership_is_handed_over_on_request);
