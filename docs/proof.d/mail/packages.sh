@@ -178,7 +178,7 @@ hartbeat = 1s" >>/etc/mailquorum/mailquorumd.conf && systemctl start mailquorumd
     holds "a mistake in the configuration ends it with 78, and it is not tried again"
 }
 
-# docs/members.md. The pager writes into the one directory that the sandbox of a node shares with us.
+# docs/members.md. The pager writes into /run/mailquorum, which the sandbox of a node allows.
 a_dead_machine_pages_and_is_replaced() {
     [[ -n $SYSTEMD ]] || return 0
     local node
