@@ -420,10 +420,9 @@ void shard_receive_raft(struct shard *s, const struct message_envelope *env,
     }
     if (m->kind == MESSAGE_APPEND && m->term >= engine_term(s->engine)) {
         s->keep = env->keep;
-        /* Entries may have waited on the link, so their time is old. An old time is still better
-         * than none: a next leader without any would begin at its own median, and end sessions that
-         * have just begun. */
-        if (m->append.n == 0 || !s->time.known) {
+        /* Entries may have waited on the link, so their time never slows ours down. But it is
+         * better than an earlier time or none: this replica may lead before the next heartbeat. */
+        if (m->append.n == 0 || !s->time.known || env->time_ms > shard_time_ms(s)) {
             shard_time_heard(s, env->time_ms);
         }
     }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # sim: whole clusters on one thread from one seed; one seed is one run; planted faults are found.
-# seconds: 160
+# seconds: 240
 # quick: yes
 #
 # A violation prints its seed: `sim --seed N --nodes K --verbose` of the same build repeats it.
@@ -64,6 +64,8 @@ judge "members change beside all other faults"
 judge "a new replica that is still empty gives no copy"
 "$MQ_BUILD_GCC/sim" --members --seconds 5 --seed 5117
 judge "a replica that has missed its promotion votes when its leader is gone"
+"$MQ_BUILD_GCC/sim" --nodes 5 --seed 1263778
+judge "a leader who hands over before its first heartbeat passes on its time"
 
 if [[ -z $MQ_QUICK ]]; then
     "$MQ_BUILD_GCC/sim" --minutes 0.5 --jobs 2 --from $((from + 500000)) >"$MQ_TMP/gcc" 2>&1
