@@ -278,9 +278,10 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.since_ms = r64(&e);
     out_r->site = rbytes(&e, r8(&e));
     out_r->home.mend_ms = e.left > 0 ? r64(&e) : 0;
-    out_r->home.mend = e.left > 0 ? r8(&e) : 0;
-    out_r->moves_to = e.left > 0 ? r32(&e) : 0;
-    out_r->home.arrived = e.left > 0 && r8(&e) != 0;
+    bool more = e.left > 0;
+    out_r->home.mend = more ? r8(&e) : 0;
+    out_r->moves_to = more ? r32(&e) : 0;
+    out_r->home.arrived = more && r8(&e) != 0;
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
 }
 
