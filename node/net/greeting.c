@@ -120,6 +120,9 @@ static enum status check(const struct self *self, struct connection *c, const Mq
     if (h->channel >= CHANNEL_COUNT) {
         return error_set(e, STATUS_MALFORMED, "it wants channel %u", h->channel);
     }
+    if (h->incarnation == 0) {
+        return error_set(e, STATUS_MALFORMED, "its hello has no incarnation");
+    }
     return OK;
 }
 

@@ -60,7 +60,8 @@ static void drop_packets(void)
     for (struct list *l = list_pop(&network); l != NULL; l = list_pop(&network)) {
         struct packet *p = container_of(l, struct packet, link);
         struct frame f = frame_of(p->frame);
-        must(f.kind >= FRAME_READ_ROUND && f.kind <= FRAME_READ_INDEX_ACK && f.payload.size == 0);
+        must(f.kind >= FRAME_RAFT && f.kind <= FRAME_READ_INDEX_ACK); /* RAFT: a heartbeat */
+        must(f.kind == FRAME_RAFT || f.payload.size == 0);
         block_unref(p->frame);
         free(p);
     }

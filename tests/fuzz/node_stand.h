@@ -302,6 +302,7 @@ static void stand_reset(void)
     memset(&n->events, 0, sizeof(n->events));
     memset(n->founder.greetings, 0, sizeof(n->founder.greetings));
     memset(n->data.acquainted, true, sizeof(n->data.acquainted)); /* nothing is to be saved */
+    n->data.incarnation = 1;
     n->loop.now_ms = STAND_NOW_MS;
     for (node_id i = 2; i <= STAND_NODES; i++) {
         struct link *l = links_find(&n->links, i);

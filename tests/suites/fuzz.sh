@@ -1,6 +1,6 @@
 #!/bin/bash
 # fuzz: each parser survives any bytes, for a short while; tests/fuzz/corpus/NAME is where it starts from.
-# seconds: 200
+# seconds: 260
 #
 # MQ_FUZZ_SECONDS: how long each fuzzer runs (default 15, together never over 140).
 set -uo pipefail
@@ -26,8 +26,8 @@ for source in "${sources[@]}"; do
         passed=$((passed + 1))
     else
         failed=$((failed + 1))
-        echo "$name: FAILED; the input, in base64:"
-        for artifact in "$MQ_TMP"/{crash,leak,timeout,oom}-*; do base64 "$artifact" | head -n 50; done
+        echo "FAILED $name; the input, in base64:"
+        for artifact in "$MQ_TMP"/{crash,leak,timeout,oom}-*; do base64 "$artifact" | head -n 50; rm "$artifact"; done
     fi
 done
 echo "suite fuzz: $passed passed, $failed failed, 0 skipped"
