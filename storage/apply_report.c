@@ -26,6 +26,7 @@
 #include <string.h>
 
 #include "base/must.h"
+#include "proto/states.h"
 
 struct page {
     const Mq__Report *c;
@@ -649,10 +650,19 @@ struct mailbox_row *apply_mailbox_lost(struct apply *a, struct mailbox_row *m,
     return m;
 }
 
+/* A restore empties the mailbox that has taken mail meanwhile, and then replaces it. A report
+ * between these two steps has held messages that were only moved. */
+static bool gave_way(struct apply *a, const struct page *p)
+{
+    struct owner_row owner;
+    return live_cursors(p->m) == 1 && apply_owner_get(a, apply_text(p->c->user), &owner) &&
+           owner.home.mend == MEND_RESTORE && owner.home.store == p->store;
+}
+
 static enum status delete_mailbox(struct apply *a, struct page *p)
 {
     if (p->cursor != NULL) { /* else it is gone already, or never was there */
-        bool hold = p->hold || p->m->held_ms > 0;
+        bool hold = p->hold || (p->m->held_ms > 0 && !gave_way(a, p));
         p->m = apply_mailbox_lost(a, p->m, p->cursor, p->c->user, hold);
         p->cursor = NULL;
     }

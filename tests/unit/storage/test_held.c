@@ -1,5 +1,6 @@
 /* Deletions on a large scale: the record keeps what the store lacks, says so, and lets it go when
  * an administrator accepts it. */
+#include "proto/states.h"
 #include "storage/apply.h"
 #include "tests/unit/storage/stores_rig.h"
 
@@ -124,6 +125,24 @@ static void lost_messages_stay_until_they_are_released(void)
     rig_checkpoint(&r);
     CHECK_OK(release(&r, 2));
     rig_restart(&r);
+    ticks_until_done(&r);
+    expect(&r, 10, 0, 10);
+    rig_close(&r);
+}
+
+static void a_folder_that_a_restore_has_replaced_is_no_longer_held(void)
+{
+    struct rig r;
+    stand(&r);
+    RIG_COMMAND(c, HOME_SET, home_set, Mq__HomeSet, MQ__HOME_SET__INIT);
+    c_home_set.user = (char *)(uintptr_t) "ada";
+    c_home_set.store = (char *)(uintptr_t) "bj";
+    c_home_set.generation = 1;
+    c_home_set.mend = MEND_RESTORE;
+    CHECK_OK(rig_run(&r, &c));
+    CHECK_OK(report_box(&r, "bj", 2, 300, true));
+    expect(&r, 710, 400, 310);
+    CHECK_OK(report_gone(&r, "bj", 2, false));
     ticks_until_done(&r);
     expect(&r, 10, 0, 10);
     rig_close(&r);
@@ -266,6 +285,7 @@ CHECK_MAIN
     RUN(a_lost_folder_stays_until_it_is_released);
     RUN(a_folder_that_returns_is_no_longer_held);
     RUN(lost_messages_stay_until_they_are_released);
+    RUN(a_folder_that_a_restore_has_replaced_is_no_longer_held);
     RUN(a_release_takes_what_only_a_copy_has);
     RUN(a_lost_folder_that_a_copy_has_stays_at_home_until_it_is_released);
     RUN(a_store_knows_whose_mail_it_has);
