@@ -24,6 +24,7 @@ D='' verdict='' missed=0
 clean_up() {
     [[ -n $D ]] || return 0
     dovecot_stop "$D/one" && dovecot_stop "$D/other"
+    kill -CONT "${TWO_SITES_PID[@]}"
     two_sites_end
     rm -rf "$D"
     D=''
@@ -58,7 +59,7 @@ plugin {
 END
 }
 
-# The replicator sometimes leaves a message behind. Its figures are those of the others.
+# A sync of the replicator sometimes hangs for minutes. Its figures leave out these messages.
 load() { # HOME COPY RATE SECONDS
     if [[ $1 == one ]]; then
         tests/bench/copy-delay "$D/$1" "$D/$2" "$3" "$4" || echo "  the replicator has left messages behind" >&2
@@ -95,6 +96,15 @@ measure() { # HOME COPY RATE [FEED...]
         awk '{ printf "%s %s %.1f %.1f", $1, $2, ($6 - $4) / $3, ($7 - $5) / $3 }'
 }
 
+# Our sweeps must not slow the replicator down. Afterwards the two feeds sweep at different times,
+# because real hosts do not share their processors.
+measure_replicator() { # RATE
+    kill -STOP "${TWO_SITES_PID[@]}"
+    measure one other "$1"
+    kill -CONT "${TWO_SITES_PID[beijing]}" && sleep 3 && kill -CONT "${TWO_SITES_PID[shanghai]}" &&
+        sleep 2 && until_ 60 all_mail_is_twice >&2
+}
+
 # The median over all rounds of ours / theirs.
 ratio() { # COLUMN
     awk -v c="$1" '{ printf "%.2f\n", $c / $(c + 4) }' "$D/rounds" | sort -n | sed -n "$((rounds / 2 + 1))p"
@@ -108,7 +118,7 @@ for settings in defaults tuned; do
     start $settings || { echo "the first copies failed"; exit 1; }
     for rate in $rates; do
         for ((round = 0; round < rounds; round++)); do
-            ours=$(measure beijing shanghai "$rate" "${TWO_SITES_PID[@]}") && theirs=$(measure one other "$rate") ||
+            ours=$(measure beijing shanghai "$rate" "${TWO_SITES_PID[@]}") && theirs=$(measure_replicator "$rate") ||
                 { echo "some messages did not arrive" >&2; exit 1; }
             echo "$ours ${theirs% *}"
         done >"$D/rounds"
