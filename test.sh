@@ -175,7 +175,7 @@ run_suite() {
         echo "suite $name: FAILED, exit code $code (124 is a timeout of $seconds s) and no closing line, see $log"
         count 0 1 0
     elif [[ $f -gt 0 || $code -ne 0 ]]; then
-        grep -A 12 '^FAILED' "$log" | head -n 100
+        grep -A 12 '^FAILED\|^VIOLATION' "$log" | head -n 100
         tail -n 15 "$log"
         [[ $f -gt 0 ]] || { f=1; echo "suite $name: exit code $code though its line names no failure"; }
         echo "$line ($took), see $log"
