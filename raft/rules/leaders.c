@@ -140,10 +140,18 @@ static void judge_digests(const struct observation *o, const struct observed_sha
 
 /* ---- where ---- */
 
+static void say_lost(const char *node, uint64_t silent_ms, struct sentence *out_s)
+{
+    char span[SPAN_TEXT_SIZE];
+    sentence_add(out_s, "%s was not heard", node);
+    if (silent_ms >= 10) { /* less would read "0.00s" */
+        sentence_add(out_s, " for %s", span_format(silent_ms, span));
+    }
+}
+
 void leaders_why(const struct observation *o, const struct observed_shard *s,
                  struct sentence *out_s)
 {
-    char span[SPAN_TEXT_SIZE];
     const char *before = s->before >= 0 ? o->nodes[s->before].name : "the one before";
     if (!s->led_known) {
         sentence_add(out_s, "it is not heard here, but others say that it leads");
@@ -151,8 +159,8 @@ void leaders_why(const struct observation *o, const struct observed_shard *s,
         sentence_add(out_s, "it was elected, because there was no leader");
     } else if (s->cause == MOVE_HANDOVER) {
         if (s->lost >= 0) {
-            sentence_add(out_s, "%s was not heard for %s; ", o->nodes[s->lost].name,
-                         span_format(s->silent_ms, span));
+            say_lost(o->nodes[s->lost].name, s->silent_ms, out_s);
+            sentence_add(out_s, "; ");
         }
         sentence_add(out_s, "%s handed over the lead", before);
         if (s->why != HANDOVER_NONE) {
@@ -161,7 +169,7 @@ void leaders_why(const struct observation *o, const struct observed_shard *s,
     } else if (s->cause == MOVE_LOST && s->before == s->leader) {
         sentence_add(out_s, "it led before, lost its majority, and was elected again");
     } else if (s->cause == MOVE_LOST) {
-        sentence_add(out_s, "%s was not heard for %s", before, span_format(s->silent_ms, span));
+        say_lost(before, s->silent_ms, out_s);
     } else {
         sentence_add(out_s, "the reason is not known");
     }

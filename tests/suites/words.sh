@@ -70,7 +70,7 @@ leader=$(cluster_leader mail-beijing)
 cluster_kill "$leader"
 check a_killed_node_is_down says 20 10 sh1,sh2 status -- "^YELLOW .*$leader \(beijing\) has been DOWN since .*no mailquorumd runs there" \
     'NOT of site shanghai' "next: start mailquorumd on $leader" 'do not: empty' '4 of 5 nodes are up, 3 of 3 shards have a leader'
-check and_who_leads_instead_is_explained says 20 10 sh1,sh2 explain mail-beijing -- "$leader was not heard for" "$leader NO, not heard for"
+check and_who_leads_instead_is_explained says 20 10 sh1,sh2 explain mail-beijing -- "$leader was not heard" "$leader NO, not heard for"
 check as_json_the_finding_has_since_and_what_not_to_do until_ 20 bash -c '
     "$1" --config "$2" status -o json | jq -e ".severity == \"yellow\" and (.messages[0] | .id == \"NODE_DOWN\" and .since != null and
         .do_not != null and .hint != null) and .data.survives.any_nodes == 1"' _ "$CLUSTER_BIN/clusterctl" "$CLUSTER_CONF"
@@ -83,7 +83,7 @@ other=$([[ $leader == sh1 ]] && echo sh2 || echo sh1)
 kill -STOP "$(cluster_pid "$leader")"
 check a_stopped_node_is_frozen says 20 10 bj1,bj2 status -- "^YELLOW .*$leader \(shanghai\) has been FROZEN since .*nothing answers" "kill -CONT" \
     "do not: start a second"
-check why_it_was_replaced says 20 10 bj1,bj2 explain mail-shanghai -- "led by $other" "$leader was not heard for"
+check why_it_was_replaced says 20 10 bj1,bj2 explain mail-shanghai -- "led by $other" "$leader was not heard"
 sleep 3 # as long a stop as is worth a word; what follows is waited for
 kill -CONT "$(cluster_pid "$leader")"
 check it_says_itself_that_it_stood_still says 20 '0|10' bj1,bj2 status -- "$leader stood still for"
