@@ -32,7 +32,7 @@ void positions_swept(struct positions *p, uint32_t sweep, uint64_t started_ms)
 
 struct gathering {
     struct positions *p;
-    bool unknown; /* the shard of a user is */
+    uint64_t shardless_ms; /* the earliest of the users whose shard is not known */
 };
 
 static void gather_user(void *arg, struct feed_user *u)
@@ -42,7 +42,7 @@ static void gather_user(void *arg, struct feed_user *u)
         return; /* no longer a user of this host, or of no shard */
     }
     if (u->shard == SHARD_DIRECTORY) {
-        g->unknown = true;
+        g->shardless_ms = u->clean_ms < g->shardless_ms ? u->clean_ms : g->shardless_ms;
         return;
     }
     struct shard_position *s = &g->p->shards[u->shard % SHARDS_MAX];
@@ -50,15 +50,18 @@ static void gather_user(void *arg, struct feed_user *u)
     s->known = true;
 }
 
-static bool gather(struct positions *p)
+static void gather(struct positions *p)
 {
-    struct gathering g = {.p = p};
+    struct gathering g = {.p = p, .shardless_ms = UINT64_MAX};
     for (unsigned i = 0; i < SHARDS_MAX; i++) {
         p->shards[i].known = false;
         p->shards[i].clean_ms = 0;
     }
     roster_each(p->roster, gather_user, &g);
-    return !g.unknown && p->sweep != 0;
+    for (unsigned i = 0; i < SHARDS_MAX; i++) {
+        struct shard_position *s = &p->shards[i];
+        s->clean_ms = g.shardless_ms < s->clean_ms ? g.shardless_ms : s->clean_ms;
+    }
 }
 
 /* ---- submitting ---- */
@@ -116,10 +119,10 @@ static void on_timer(uv_timer_t *t)
     if (!uplink_ready(p->world->uplink)) {
         return;
     }
-    bool all_known = gather(p);
+    gather(p);
     for (unsigned i = 0; i < SHARDS_MAX; i++) {
         struct shard_position *s = &p->shards[i];
-        bool complete = all_known && s->clean_ms != 0;
+        bool complete = p->sweep != 0 && s->clean_ms != 0;
         bool moved = complete && s->clean_ms > s->sent_clean_ms;
         bool due = s->sent_ms == 0 || now_ms - s->sent_ms >= POSITION_ALIVE_MS;
         if (s->known && !s->asking && (moved || due)) {

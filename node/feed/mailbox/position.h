@@ -5,9 +5,9 @@
  * start of the last complete sweep that found nothing to do for it, or of its last visit that
  * reported all. A shard's position is the earliest of its users'. It is submitted as a
  * StorePosition when it has moved, at most once in POSITION_MS. It is also submitted every
- * POSITION_ALIVE_MS, so that the shard knows that a feed follows this store. While the shard of a
- * user is unknown, no shard has a position. Users without a shard do not count: they are a trouble
- * of their own. */
+ * POSITION_ALIVE_MS, so that the shard knows that a feed follows this store. A user whose shard
+ * is not known, such as one without mail, counts for all shards. Users that no shard takes do not
+ * count: they are a trouble of their own. */
 #ifndef MQ_NODE_FEED_POSITION_H
 #define MQ_NODE_FEED_POSITION_H
 
