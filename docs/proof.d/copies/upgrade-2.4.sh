@@ -84,6 +84,7 @@ mail_plugins = \$mail_plugins notify replication
 service replicator {
   process_min_avail = 1
   unix_listener replicator-doveadm {
+    mode = 0600
     user = nobody
   }
 }
@@ -178,7 +179,8 @@ section() {
 }
 run() {
     local since=$SECONDS
-    section "$1" || { cat "$HOST/said"; fail "section $1 of the guide"; }
+    section "$1" # before ||, bash would ignore its set -e
+    [[ $? -eq 0 ]] || { cat "$HOST/said"; fail "section $1 of the guide"; }
     echo "section $1 ran, $((SECONDS - since)) s"
     sed 's/^/    /' "$HOST/said"
 }
@@ -212,6 +214,8 @@ grep -q 'remove doveadm_port' "$HOST/said" || fail "the check does not name dove
 run 3
 run 4
 run 5
+is_complete() { [[ $(clusterctl status) =~ the\ record\ is\ [0-9] ]]; }
+until_ 20 is_complete || fail "bo has no mail, and so the stores never count as reported"
 # A client downloads nothing again as long as these stay.
 client_view() { ssh root@mx1 doveadm mailbox status -u anna@example.org uidvalidity INBOX && mail_of mx1; }
 client_view | sort >"$HOST/before"
