@@ -292,6 +292,13 @@ static void user_mended(struct copier_lane *l, struct copy_user *u)
 
 /* ---- lanes ---- */
 
+/* The run with the probe is a normal one. In a seed, dsync may give new UIDs to messages that the
+ * home has deleted, and then they look like new mail. So this run ends when the gate has agreed. */
+static bool only_probes(const struct run *r)
+{
+    return !uuid_zero(&r->probe) && r->mend.kind == MEND_SEED;
+}
+
 /* Deletions may have begun to wait since the gate was asked. It would let them pass. */
 static bool on_agreed(struct runner *runner)
 {
@@ -302,7 +309,8 @@ static bool on_agreed(struct runner *runner)
         l->copier->apart = true;
     }
     l->copier->name_here(l->copier, runner->run.mailbox.name);
-    return runner->run.keeps || now_ms(l->copier) >= l->user->keeps_until_ms;
+    return !only_probes(&runner->run) &&
+           (runner->run.keeps || now_ms(l->copier) >= l->user->keeps_until_ms);
 }
 
 static void on_sent(struct runner *runner, size_t bytes)
@@ -327,6 +335,8 @@ static void on_over(struct runner *runner)
     c->runs_total++;
     if (r->end == MAIL_END_NOT_HOME || c->config->copy_store[0] == '\0') {
         copier_forget(c, u); /* its home copies it */
+    } else if (only_probes(r) && u->storage == STORAGE_APART && c->apart) {
+        wait_until(c, u, now_ms(c));
     } else if (r->end >= MAIL_END_FAILED) {
         user_failed(c, u, r->end, r->why);
     } else if (r->reached.kind != MEND_NONE) {

@@ -198,7 +198,7 @@ static bool carry_out(struct worker *w, const struct dsync_order *o, const char 
 {
     struct doveadm_server *s = &w->dovecot;
     s->user = o->user;
-    if (o->tidy == TIDY_PROBE) {
+    if (o->tidy >= TIDY_PROBE) {
         work_folder_remove(s, o, WORK_PROBE);
     }
     if (o->tidy >= TIDY_REJOIN) {
