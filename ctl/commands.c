@@ -450,7 +450,7 @@ const struct command commands[] = {
      .text = "STORE has an older image of the mail of its partner. The feeds add what is new by "
              "themselves. But the image also has messages that users have deleted since. This "
              "command deletes them in STORE, and copies mailboxes again that have gaps. Nothing "
-             "changes at home.",
+             "changes at home. Run it before copy pair.",
      .args = "STORE",
      PLANS_MAIL,
      .examples = {{"copy seed shanghai --plan", "what only the image has, and what it lacks"}},

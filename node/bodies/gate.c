@@ -41,6 +41,7 @@ struct gate_session {
     char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
     bool keeps;                    /* the home wants nothing deleted yet */
     bool continues;                /* the run has a state */
+    bool seeds;                    /* the home knows that this store is a seed */
     struct uuid probe;
     struct mend_progress mend;
     struct mend_scan scan;
@@ -315,6 +316,9 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     if (s->end != MAIL_END_DONE) {
         snprintf(s->why, sizeof(s->why), "home is %.100s",
                  result->home != NULL ? result->home->store : "none");
+    } else if (result->home->mend == MEND_SEED && !s->seeds) { /* see only_probes() of the copier */
+        s->end = MAIL_END_FAILED;
+        snprintf(s->why, sizeof(s->why), "the home has not read the order to seed yet");
     } else if (keep_known(s, result, s->home) != OK) {
         s->end = MAIL_END_FAILED;
         snprintf(s->why, sizeof(s->why), "the user has too many mailboxes");
@@ -358,7 +362,8 @@ static void on_stranded(struct stranded *x, enum status status)
     } else if (status != OK || x->unsure) {
         session_over(s, MAIL_END_FAILED,
                      status != OK ? "a mailbox could not be compared"
-                                  : "the copy has newer mail than the home has reported");
+                                  : "the seed has newer mail than the home has reported; if this "
+                                    "stays, run clusterctl copy repair");
     } else if (x->n > 0) {
         s->mend.step = MEND_MESSAGES;
         move_messages(s, s->scan.discards ? DSYNC_DISCARD : DSYNC_LEND, (char *)x->uids.data);
@@ -437,6 +442,7 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
         snprintf(s->user, sizeof(s->user), "%s", m->user);
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
         s->mend = mend_decode(m->mend);
+        s->seeds = s->mend.kind == MEND_SEED;
         s->keeps = m->keeps;
         s->continues = m->continues;
     }

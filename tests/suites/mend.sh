@@ -128,7 +128,8 @@ a_seed_is_completed() {
         at beijing expunge -u $CHEN mailbox INBOX uid 33,39,40 && deliver beijing $CHEN 5 &&
         at shanghai expunge -u $CHEN mailbox Work uid 2 && ids beijing $CHEN 'mailbox uid guid' >"$D/old" &&
         two_sites_feed shanghai && until_ 60 plan_has seed shanghai '.messages == 10' && order seed shanghai &&
-        two_sites_feed beijing && all_is_well $CHEN && diff "$D/old" <(ids beijing $CHEN 'mailbox uid guid')
+        two_sites_feed beijing && all_is_well $CHEN && grep -q "gate.discards user=$CHEN" "$D/feed-shanghai.log" &&
+        diff "$D/old" <(ids beijing $CHEN 'mailbox uid guid')
 }
 status_is_ok() { until_ 90 all_mail_is_twice || { cluster_ctl status; return 1; }; }
 check "copy seed completes an old image, and changes nothing at home" a_seed_is_completed
