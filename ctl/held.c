@@ -107,33 +107,16 @@ static enum status walk_shard(struct held *h, const Mq__FoundingShard *shard,
 {
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryLoss body = MQ__QUERY_LOSS__INIT;
-    struct page_position after = {.size = 0};
-    bool more = true;
+    struct pages p = {.c = h->c, .shard = shard->shard, .query = &query, .answer = &h->answer};
     body.held = true;
     query.body_case = MQ__QUERY__BODY_LOSS;
     query.loss = &body;
-    while (more) {
-        Mq__QueryResult *result;
-        enum status s = ctl_query(h->c, NULL, shard->shard, &query, &h->answer, &result, out_code);
-        if (s != OK) {
-            return s;
-        }
-        for (size_t i = 0; i < result->n_loss_mailboxes && s == OK; i++) {
-            s = take(h, result->loss_mailboxes[i], shard, out_code);
-        }
-        more = result->more;
-        if (more && s == OK) {
-            s = page_next(h->c, &after,
-                          (struct bytes){result->loss_after.data, result->loss_after.len},
-                          &h->answer, out_code);
-            body.after = (ProtobufCBinaryData){after.size, after.data};
-        }
-        mq__query_result__free_unpacked(result, NULL);
-        if (s != OK) {
-            return s;
+    while (pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_loss_mailboxes && p.status == OK; i++) {
+            p.status = take(h, p.page->loss_mailboxes[i], shard, out_code);
         }
     }
-    return OK;
+    return pages_end(&p);
 }
 
 static enum status walk(struct held *h, enum exit_code *out_code)

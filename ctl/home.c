@@ -63,35 +63,19 @@ enum status home_look(struct ctl *c, const char *user, struct call_answer *a, st
 {
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
-    struct page_position after = {.size = 0};
-    bool more = true;
+    struct pages p = {.c = c, .user = user, .query = &query, .answer = a};
     *out_u = (struct subject){.user = user};
     body.user = (char *)(uintptr_t)user;
     query.body_case = MQ__QUERY__BODY_MAILBOXES;
     query.mailboxes = &body;
     snprintf(c->doing, sizeof(c->doing), "user %.200s", user);
-    while (more) {
-        Mq__QueryResult *page;
-        enum status s = ctl_query(c, user, 0, &query, a, &page, out_code);
-        if (s != OK) {
-            return s;
-        }
-        take_home(out_u, page->home);
-        for (size_t i = 0; i < page->n_mailboxes; i++) {
-            take_mailbox(out_u, page->mailboxes[i]);
-        }
-        more = page->more && page->n_mailboxes > 0;
-        if (more) {
-            ProtobufCBinaryData last = page->mailboxes[page->n_mailboxes - 1]->guid;
-            s = page_next(c, &after, (struct bytes){last.data, last.len}, a, out_code);
-            body.after = (ProtobufCBinaryData){after.size, after.data};
-        }
-        mq__query_result__free_unpacked(page, NULL);
-        if (s != OK) {
-            return s;
+    while (pages_next(&p, out_code)) {
+        take_home(out_u, p.page->home);
+        for (size_t i = 0; i < p.page->n_mailboxes; i++) {
+            take_mailbox(out_u, p.page->mailboxes[i]);
         }
     }
-    return OK;
+    return pages_end(&p);
 }
 
 struct share home_share(const struct subject *u, const char *store)
@@ -209,33 +193,16 @@ static enum status list_shard(struct ctl *c, const Mq__FoundingShard *shard, con
 {
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryHomes body = MQ__QUERY_HOMES__INIT;
-    struct page_position after = {.size = 0};
-    bool more = true;
+    struct pages p = {.c = c, .shard = shard->shard, .query = &query, .answer = a};
     body.store = (char *)(uintptr_t)(store != NULL ? store : "");
     query.body_case = MQ__QUERY__BODY_HOMES;
     query.homes = &body;
-    while (more) {
-        Mq__QueryResult *page;
-        enum status status = ctl_query(c, NULL, shard->shard, &query, a, &page, out_code);
-        if (status != OK) {
-            return status;
-        }
-        for (size_t i = 0; i < page->n_homes; i++) {
-            each(arg, page->homes[i], shard);
-        }
-        more = page->more;
-        if (more) {
-            status =
-                page_next(c, &after, (struct bytes){page->loss_after.data, page->loss_after.len}, a,
-                          out_code);
-            body.after = (ProtobufCBinaryData){after.size, after.data};
-        }
-        mq__query_result__free_unpacked(page, NULL);
-        if (status != OK) {
-            return status;
+    while (pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_homes; i++) {
+            each(arg, p.page->homes[i], shard);
         }
     }
-    return OK;
+    return pages_end(&p);
 }
 
 enum status homes_each(struct ctl *c, const char *store, struct call_answer *a, each_home *each,

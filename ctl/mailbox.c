@@ -1,5 +1,4 @@
-/* clusterctl mailbox list, show, changes, touch: what the cluster holds of a user's mailboxes. Long answers come in pages; each page is
- * read at its own position, and what changes between two pages may be seen or not. */
+/* clusterctl mailbox list, show, changes, touch: what the cluster holds of a user's mailboxes. */
 #include "ctl/mailbox.h"
 
 #include <inttypes.h>
@@ -9,16 +8,9 @@
 #include "base/text.h"
 #include "ctl/page.h"
 
-#define PAGE_ROWS 500u
-
 static uint64_t limit_of(const struct ctl *c)
 {
     return c->arguments.options.limit != 0 ? c->arguments.options.limit : UINT64_MAX;
-}
-
-static uint32_t page_of(uint64_t left)
-{
-    return left < PAGE_ROWS ? (uint32_t)left : PAGE_ROWS;
 }
 
 /* ---- list ---- */
@@ -64,10 +56,8 @@ enum exit_code run_mailbox_list(struct ctl *c)
     struct call_answer a = {0};
     struct screen s;
     enum exit_code code = EXIT_HEALTHY;
-    struct page_position after = {.size = 0};
+    struct pages p = {.c = c, .user = c->arguments.args[0], .query = &query, .answer = &a};
     uint64_t left = limit_of(c);
-    enum status status = OK;
-    bool more = true;
     body.user = (char *)c->arguments.args[0];
     text_format(c->doing, sizeof(c->doing), "user %s", body.user);
     query.body_case = MQ__QUERY__BODY_MAILBOXES;
@@ -79,29 +69,13 @@ enum exit_code run_mailbox_list(struct ctl *c)
     json_t *rows = json_array();
     json_object_set_new(s.data, "user", json_text(body.user));
     json_object_set_new(s.data, "mailboxes", rows);
-    while (more && left > 0 && status == OK) {
-        Mq__QueryResult *result;
-        body.limit = page_of(left);
-        status = ctl_query(c, body.user, 0, &query, &a, &result, &code);
-        if (status != OK) {
-            break;
+    while ((body.limit = pages_rows(left)) > 0 && pages_next(&p, &code)) {
+        for (size_t i = 0; i < p.page->n_mailboxes; i++) {
+            list_row(p.page->mailboxes[i], &s, rows);
         }
-        for (size_t i = 0; i < result->n_mailboxes; i++) {
-            list_row(result->mailboxes[i], &s, rows);
-        }
-        left -= result->n_mailboxes < left ? result->n_mailboxes : left;
-        const Mq__Mailbox *last =
-            result->n_mailboxes > 0 ? result->mailboxes[result->n_mailboxes - 1] : NULL;
-        more = result->more;
-        if (more && left > 0) {
-            struct bytes next = {last != NULL ? last->guid.data : NULL,
-                                 last != NULL ? last->guid.len : 0};
-            status = page_next(c, &after, next, &a, &code);
-            body.after = (ProtobufCBinaryData){after.size, after.data};
-        }
-        mq__query_result__free_unpacked(result, NULL);
+        left -= p.page->n_mailboxes < left ? p.page->n_mailboxes : left;
     }
-    if (status != OK) {
+    if (pages_end(&p) != OK) {
         screen_deinit(&s);
         call_answer_clear(&a);
         return code;
@@ -165,10 +139,8 @@ static enum status show_messages(struct ctl *c, const Mq__Mailbox *m, struct scr
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryMessages body = MQ__QUERY_MESSAGES__INIT;
     struct call_answer a = {0};
-    struct page_position after = {.size = 0};
-    enum status status = OK;
+    struct pages p = {.c = c, .user = c->arguments.args[0], .query = &query, .answer = &a};
     uint64_t left = limit_of(c);
-    bool more = true;
     json_t *rows = json_array();
     json_object_set_new(s->data, "messages", rows);
     for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
@@ -178,29 +150,14 @@ static enum status show_messages(struct ctl *c, const Mq__Mailbox *m, struct scr
     body.mailbox = m->guid;
     query.body_case = MQ__QUERY__BODY_MESSAGES;
     query.messages = &body;
-    while (more && left > 0 && status == OK) {
-        Mq__QueryResult *result;
-        body.limit = page_of(left);
-        status = ctl_query(c, c->arguments.args[0], 0, &query, &a, &result, out_code);
-        if (status != OK) {
-            break;
+    while ((body.limit = pages_rows(left)) > 0 && pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_messages; i++) {
+            message_row(p.page->messages[i], s, rows);
         }
-        for (size_t i = 0; i < result->n_messages; i++) {
-            message_row(result->messages[i], s, rows);
-        }
-        left -= result->n_messages < left ? result->n_messages : left;
-        const Mq__MessageRow *last =
-            result->n_messages > 0 ? result->messages[result->n_messages - 1] : NULL;
-        more = result->more;
-        if (more && left > 0) {
-            uint64_t next = last != NULL && last->message != NULL ? last->message->uid : 0;
-            status = page_next(c, &after, page_number(&next), &a, out_code);
-            body.after_uid = (uint32_t)next;
-        }
-        mq__query_result__free_unpacked(result, NULL);
+        left -= p.page->n_messages < left ? p.page->n_messages : left;
     }
     call_answer_clear(&a);
-    return status;
+    return pages_end(&p);
 }
 
 /* By name, or by GUID when it is 32 hex digits. The result holds exactly one mailbox. */
@@ -307,10 +264,8 @@ static enum status show_changes(struct ctl *c, const Mq__Mailbox *m, uint64_t si
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryChanges body = MQ__QUERY_CHANGES__INIT;
     struct call_answer a = {0};
-    struct page_position after = {.size = 0};
-    enum status status = OK;
+    struct pages p = {.c = c, .user = c->arguments.args[0], .query = &query, .answer = &a};
     uint64_t left = limit_of(c);
-    bool more = true;
     json_t *rows = json_array();
     json_object_set_new(s->data, "changes", rows);
     body.user = m->user;
@@ -318,33 +273,20 @@ static enum status show_changes(struct ctl *c, const Mq__Mailbox *m, uint64_t si
     body.since = since;
     query.body_case = MQ__QUERY__BODY_CHANGES;
     query.changes = &body;
-    while (more && left > 0 && status == OK) {
-        Mq__QueryResult *result;
-        body.limit = page_of(left);
-        status = ctl_query(c, c->arguments.args[0], 0, &query, &a, &result, out_code);
-        if (status != OK) {
-            break;
+    while ((body.limit = pages_rows(left)) > 0 && pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_changes; i++) {
+            change_row(p.page->changes[i], s, rows);
+            since = p.page->changes[i]->change;
         }
-        for (size_t i = 0; i < result->n_changes; i++) {
-            change_row(result->changes[i], s, rows);
-        }
-        left -= result->n_changes < left ? result->n_changes : left;
-        const Mq__Change *last =
-            result->n_changes > 0 ? result->changes[result->n_changes - 1] : NULL;
-        more = result->more;
-        if (more && left > 0) {
-            uint64_t next = last != NULL ? last->change : 0;
-            status = page_next(c, &after, page_number(&next), &a, out_code);
-        }
-        body.since = last != NULL ? last->change : body.since;
-        mq__query_result__free_unpacked(result, NULL);
+        left -= p.page->n_changes < left ? p.page->n_changes : left;
     }
+    bool more = p.page != NULL && p.page->more;
     call_answer_clear(&a);
-    if (status != OK) {
-        return status;
+    if (pages_end(&p) != OK) {
+        return p.status;
     }
     /* Cut by --limit: the rest comes behind the last row. */
-    uint64_t next = more || body.since > m->change ? body.since : m->change;
+    uint64_t next = more || since > m->change ? since : m->change;
     json_object_set_new(s->data, "next_since", json_u64(next));
     json_object_set_new(s->data, "complete", json_boolean(!more));
     screen_note(s, "%sgo on with --since %" PRIu64, more ? "there is more: " : "", next);

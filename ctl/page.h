@@ -1,25 +1,44 @@
-/* Where the next page of a long answer begins. */
+/* Reads a long answer page by page.
+ *
+ *   struct pages p = {.c = c, .user = user, .query = &query, .answer = a};
+ *   while (pages_next(&p, out_code)) {
+ *       ... p.page ...
+ *   }
+ *   return pages_end(&p);
+ *
+ * Each page is read at its own position of the log. A change between two pages may be missed. */
 #ifndef MQ_CTL_PAGE_H
 #define MQ_CTL_PAGE_H
 
 #include "ctl/ctl.h"
 
+#define PAGE_ROWS         500u
 #define PAGE_POSITION_MAX 512u
 
-struct page_position { /* zeroed: before the first page */
-    uint8_t data[PAGE_POSITION_MAX];
-    size_t size;
+struct pages {
+    /* The arguments of ctl_query(); borrowed. All else is zero at first. */
+    struct ctl *c;
+    const char *user;
+    uint32_t shard;
+    Mq__Query *query; /* gets the position of each page, which may point into this struct */
+    struct call_answer *answer;
+
+    Mq__QueryResult *page; /* valid until the next call */
+    enum status status;    /* the caller may set a failure, which ends the reading */
+    uint8_t position[PAGE_POSITION_MAX];
+    size_t position_size;
 };
 
-/* A number as a position; 0, which none is, as no bytes. */
-static inline struct bytes page_number(const uint64_t *n)
-{
-    return (struct bytes){(const uint8_t *)n, *n != 0 ? sizeof(*n) : 0};
-}
+/* false: there is no further page, or a failure was printed. A page that announces another one, but
+ * does not say where it begins, is a failure (INTERNAL): it must not pass for the last one. */
+bool pages_next(struct pages *p, enum exit_code *out_code);
+/* Frees the page, and returns the status. The caller need not have read all pages. */
+enum status pages_end(struct pages *p);
 
-/* Goes on to `next`, which an answer with more behind it names. INTERNAL, said by ctl_refuse, when that is none (empty, too long, or
- * where we are): the answer then must not pass for the last one. */
-enum status page_next(struct ctl *c, struct page_position *p, struct bytes next,
-                      const struct call_answer *a, enum exit_code *out_code);
+/* The rows to ask for, if the caller wants `left` more. */
+static inline uint32_t pages_rows(uint64_t left)
+{
+    return left < PAGE_ROWS ? (uint32_t)left : PAGE_ROWS;
+}
 
 #endif

@@ -5,7 +5,6 @@
 
 #include "ctl/page.h"
 
-#define PAGE_ROWS   500u
 #define USER_PREFIX "queue/" /* QUEUE_USER_PREFIX of the storage */
 
 const char *queue_host(const char *user)
@@ -27,34 +26,16 @@ enum status queues_read(struct ctl *c, uint32_t shard, struct call_answer *a,
 {
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryQueues body = MQ__QUERY_QUEUES__INIT;
-    struct page_position after = {.size = 0};
-    enum status s = OK;
-    bool more = true;
+    struct pages p = {.c = c, .shard = shard, .query = &query, .answer = a};
     query.body_case = MQ__QUERY__BODY_QUEUES;
     query.queues = &body;
     body.limit = PAGE_ROWS;
-    while (more && s == OK) {
-        Mq__QueryResult *result;
-        s = ctl_query(c, NULL, shard, &query, a, &result, out_code);
-        if (s != OK) {
-            return s;
+    while (pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_queues && p.status == OK; i++) {
+            p.status = take(arg, p.page->queues[i], a, out_code);
         }
-        for (size_t i = 0; i < result->n_queues && s == OK; i++) {
-            s = take(arg, result->queues[i], a, out_code);
-        }
-        more = result->more;
-        if (more && s == OK) {
-            const char *last =
-                result->n_queues > 0 ? result->queues[result->n_queues - 1]->user : NULL;
-            s = page_next(
-                c, &after,
-                (struct bytes){(const uint8_t *)last, last != NULL ? strlen(last) + 1 : 0}, a,
-                out_code);
-            body.after_user = (char *)after.data;
-        }
-        mq__query_result__free_unpacked(result, NULL);
     }
-    return s;
+    return pages_end(&p);
 }
 
 enum status queue_items_read(struct ctl *c, uint32_t shard, Mq__QueryQueueItems *body,
@@ -63,36 +44,21 @@ enum status queue_items_read(struct ctl *c, uint32_t shard, Mq__QueryQueueItems 
                              enum exit_code *out_code)
 {
     Mq__Query query = MQ__QUERY__INIT;
-    struct page_position after = {.size = 0};
+    const char *user = shard == 0 ? body->user : NULL;
+    struct pages p = {.c = c, .user = user, .shard = shard, .query = &query, .answer = a};
     uint64_t left = rows_max;
-    enum status s = OK;
-    bool more = true;
     query.body_case = MQ__QUERY__BODY_QUEUE_ITEMS;
     query.queue_items = body;
-    while (more && left > 0 && s == OK) {
-        Mq__QueryResult *result;
-        body->limit = left < PAGE_ROWS ? (uint32_t)left : PAGE_ROWS;
-        s = ctl_query(c, shard == 0 ? body->user : NULL, shard, &query, a, &result, out_code);
-        if (s != OK) {
-            break;
-        }
-        for (size_t i = 0; i < result->n_queue_items; i++) {
-            if (result->queue_items[i]->item != NULL) {
-                take(arg, result->queue_items[i]);
+    while ((body->limit = pages_rows(left)) > 0 && pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_queue_items; i++) {
+            if (p.page->queue_items[i]->item != NULL) {
+                take(arg, p.page->queue_items[i]);
             }
         }
-        left -= result->n_queue_items < left ? result->n_queue_items : left;
-        more = result->more && left > 0;
-        if (more) {
-            s = page_next(c, &after,
-                          (struct bytes){result->queue_after.data, result->queue_after.len}, a,
-                          out_code);
-            body->after = (ProtobufCBinaryData){after.size, after.data};
-        }
-        mq__query_result__free_unpacked(result, NULL);
+        left -= p.page->n_queue_items < left ? p.page->n_queue_items : left;
     }
     body->after = (ProtobufCBinaryData){0, NULL};
-    return s;
+    return pages_end(&p);
 }
 
 bool queue_may_wait(const Mq__QueueRecipient *r)

@@ -137,41 +137,24 @@ static enum status walk_shard(struct report *r, struct call_answer *a, enum exit
 {
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryLoss body = MQ__QUERY_LOSS__INIT;
-    struct page_position after = {.size = 0};
-    bool more = true;
+    struct pages p = {.c = r->c, .shard = r->shard->shard, .query = &query, .answer = a};
     body.site = (char *)(uintptr_t)r->site;
     query.body_case = MQ__QUERY__BODY_LOSS;
     query.loss = &body;
-    while (more) {
-        Mq__QueryResult *result;
-        enum status s = ctl_query(r->c, NULL, r->shard->shard, &query, a, &result, out_code);
-        if (s != OK) {
-            return s;
+    while (pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_loss_users; i++) {
+            take_user(r, p.page->loss_users[i]);
         }
-        for (size_t i = 0; i < result->n_loss_users; i++) {
-            take_user(r, result->loss_users[i]);
+        for (size_t i = 0; i < p.page->n_loss_mailboxes; i++) {
+            take_box(r, p.page->loss_mailboxes[i]);
         }
-        for (size_t i = 0; i < result->n_loss_mailboxes; i++) {
-            take_box(r, result->loss_mailboxes[i]);
-        }
-        r->unreported += result->loss_unreported;
-        if (result->loss_missing_ms != 0 &&
-            (r->missing_ms == 0 || result->loss_missing_ms < r->missing_ms)) {
-            r->missing_ms = result->loss_missing_ms;
-        }
-        more = result->more;
-        if (more) {
-            s = page_next(r->c, &after,
-                          (struct bytes){result->loss_after.data, result->loss_after.len}, a,
-                          out_code);
-            body.after = (ProtobufCBinaryData){after.size, after.data};
-        }
-        mq__query_result__free_unpacked(result, NULL);
-        if (s != OK) {
-            return s;
+        r->unreported += p.page->loss_unreported;
+        if (p.page->loss_missing_ms != 0 &&
+            (r->missing_ms == 0 || p.page->loss_missing_ms < r->missing_ms)) {
+            r->missing_ms = p.page->loss_missing_ms;
         }
     }
-    return OK;
+    return pages_end(&p);
 }
 
 /* ---- what it cannot know ---- */

@@ -53,38 +53,22 @@ static enum status fetch_shard(struct ctl *c, const Mq__FoundingShard *shard, bo
 {
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryStores body = MQ__QUERY_STORES__INIT;
-    struct page_position after = {.size = 0};
-    bool more = true;
+    struct pages p = {.c = c, .shard = shard->shard, .query = &query, .answer = a};
     query.body_case = MQ__QUERY__BODY_STORES;
     query.stores = &body;
     body.names = names;
-    while (more) {
-        Mq__QueryResult *result;
-        enum status s = ctl_query(c, NULL, shard->shard, &query, a, &result, out_code);
-        if (s != OK) {
-            return s;
+    while (pages_next(&p, out_code)) {
+        if (body.after == 0 && p.page->shard_sums != NULL) {
+            out_s->mailboxes += p.page->shard_sums->mailboxes;
+            out_s->messages += p.page->shard_sums->messages;
+            out_s->bytes += p.page->shard_sums->bytes;
+            out_s->held_messages += p.page->shard_sums->held_messages;
         }
-        if (body.after == 0 && result->shard_sums != NULL) {
-            out_s->mailboxes += result->shard_sums->mailboxes;
-            out_s->messages += result->shard_sums->messages;
-            out_s->bytes += result->shard_sums->bytes;
-            out_s->held_messages += result->shard_sums->held_messages;
-        }
-        for (size_t i = 0; i < result->n_stores && s == OK; i++) {
-            s = add(c, out_s, shard, result->stores[i], out_code);
-            body.after = result->stores[i]->number;
-        }
-        more = result->more;
-        if (more && s == OK) {
-            uint64_t next = body.after;
-            s = page_next(c, &after, page_number(&next), a, out_code);
-        }
-        mq__query_result__free_unpacked(result, NULL);
-        if (s != OK) {
-            return s;
+        for (size_t i = 0; i < p.page->n_stores && p.status == OK; i++) {
+            p.status = add(c, out_s, shard, p.page->stores[i], out_code);
         }
     }
-    return OK;
+    return pages_end(&p);
 }
 
 enum status store_sums_fetch(struct ctl *c, bool names, struct call_answer *a,

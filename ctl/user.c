@@ -11,7 +11,6 @@
 #include "ctl/page.h"
 
 #define TELL_MS_MAX 1000u
-#define PAGE_ROWS   500u
 
 static const char *shard_name(struct ctl *c, uint32_t shard)
 {
@@ -94,14 +93,11 @@ enum exit_code run_user_list(struct ctl *c)
     struct call_answer a = {0};
     struct screen s;
     enum exit_code code;
-    char after[USER_BYTES_MAX + 1] = "";
-    struct page_position position = {.size = 0};
+    struct pages p = {.c = c, .user = "", .shard = SHARD_DIRECTORY, .query = &query, .answer = &a};
     uint64_t left = c->arguments.options.limit != 0 ? c->arguments.options.limit : UINT64_MAX;
-    bool more = true;
     if (ctl_founding(c, &f, &code) != OK) {
         return code;
     }
-    body.after = after;
     body.limit = PAGE_ROWS;
     query.body_case = MQ__QUERY__BODY_USERS;
     query.users = &body;
@@ -110,24 +106,13 @@ enum exit_code run_user_list(struct ctl *c)
     screen_column(&s, "SHARD");
     json_t *rows = json_array();
     json_object_set_new(s.data, "users", rows);
-    while (more && left > 0) {
-        Mq__QueryResult *page;
+    while (left > 0 && pages_next(&p, &code)) {
+        left = list_page(c, p.page, left, &s, rows);
+    }
+    if (pages_end(&p) != OK) {
+        screen_deinit(&s);
         call_answer_clear(&a);
-        enum status status = ctl_query(c, "", SHARD_DIRECTORY, &query, &a, &page, &code);
-        if (status == OK) {
-            left = list_page(c, page, left, &s, rows);
-            more = page->more;
-            snprintf(after, sizeof(after), "%s",
-                     page->n_users > 0 ? page->users[page->n_users - 1]->name : "");
-            struct bytes next = {(const uint8_t *)after, strlen(after)};
-            status = more && left > 0 ? page_next(c, &position, next, &a, &code) : OK;
-            mq__query_result__free_unpacked(page, NULL);
-        }
-        if (status != OK) {
-            screen_deinit(&s);
-            call_answer_clear(&a);
-            return code;
-        }
+        return code;
     }
     ctl_source(c, &s, &a);
     call_answer_clear(&a);

@@ -67,32 +67,17 @@ static enum status count_mail(struct removal *r, struct leaver *u, enum exit_cod
 {
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
-    struct page_position after = {.size = 0};
-    enum status s = OK;
-    bool more = true;
+    struct pages p = {.c = r->c, .user = u->name, .query = &query, .answer = &r->answer};
     body.user = u->name;
     query.body_case = MQ__QUERY__BODY_MAILBOXES;
     query.mailboxes = &body;
-    while (more && s == OK) {
-        Mq__QueryResult *result;
-        s = ctl_query(r->c, u->name, 0, &query, &r->answer, &result, out_code);
-        if (s != OK) {
-            return s;
+    while (pages_next(&p, out_code)) {
+        for (size_t i = 0; i < p.page->n_mailboxes; i++) {
+            u->messages += p.page->mailboxes[i]->messages;
         }
-        for (size_t i = 0; i < result->n_mailboxes; i++) {
-            u->messages += result->mailboxes[i]->messages;
-        }
-        u->mailboxes += result->n_mailboxes;
-        more = result->more && result->n_mailboxes > 0;
-        if (more) {
-            const Mq__Mailbox *last = result->mailboxes[result->n_mailboxes - 1];
-            s = page_next(r->c, &after, (struct bytes){last->guid.data, last->guid.len}, &r->answer,
-                          out_code);
-            body.after = (ProtobufCBinaryData){after.size, after.data};
-        }
-        mq__query_result__free_unpacked(result, NULL);
+        u->mailboxes += p.page->n_mailboxes;
     }
-    return s;
+    return pages_end(&p);
 }
 
 static enum status add(struct removal *r, const char *user, enum exit_code *out_code)

@@ -336,6 +336,14 @@ static void an_answer_that_has_more_without_saying_where_is_no_end(void)
     }
 }
 
+static void a_part_of_a_user_does_not_pass_for_the_home(void)
+{
+    static const struct paged_command show = {.words = {"home", "show", "li"},
+                                              .body = MQ__QUERY__BODY_MAILBOXES};
+    static const struct page cut[] = {{{7001}, true, 0}, {{0}, true, 0}};
+    CHECK_EQ(run_pages(&show, NULL, 2, cut), EXIT_BUG);
+}
+
 /* A page of a loss report may be empty, and says where the next one begins all the same. */
 static void an_empty_page_that_says_where_goes_on(void)
 {
@@ -370,6 +378,7 @@ CHECK_MAIN
 {
     RUN(pages_make_up_the_whole);
     RUN(an_answer_that_has_more_without_saying_where_is_no_end);
+    RUN(a_part_of_a_user_does_not_pass_for_the_home);
     RUN(an_empty_page_that_says_where_goes_on);
     RUN(a_limit_ends_the_reading_wherever_the_next_page_would_be);
     free(said);
