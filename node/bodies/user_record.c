@@ -44,6 +44,16 @@ static enum status ask_page(struct user_record *r, const Mq__QueryResult *last)
     return s;
 }
 
+bool user_record_page_valid(const struct user_record *r, const Mq__QueryResult *page)
+{
+    for (size_t i = 0; i < page->n_messages; i++) {
+        if (page->messages[i]->message == NULL) {
+            return false;
+        }
+    }
+    return !page->more || (r->mailbox != NULL ? page->n_messages : page->n_mailboxes) > 0;
+}
+
 static void on_answer(struct client_request *request)
 {
     struct user_record *r = request->arg;
@@ -52,13 +62,11 @@ static void on_answer(struct client_request *request)
     r->asking = false;
     if (request->outcome == MQ__OUTCOME__OUTCOME_APPLIED && s == OK) {
         result = mq__query_result__unpack(NULL, request->result.size, request->result.data);
-        s = result == NULL ? STATUS_MALFORMED : OK;
+        s = result != NULL && user_record_page_valid(r, result) ? OK : STATUS_MALFORMED;
     } else if (s == OK) {
         s = STATUS_UNKNOWN_OUTCOME;
     }
-    bool more = result != NULL && r->page(r, result) && result->more &&
-                result->n_mailboxes + result->n_messages > 0;
-    if (more) {
+    if (s == OK && r->page(r, result) && result->more) {
         s = ask_page(r, result);
     }
     if (result != NULL) {

@@ -28,6 +28,9 @@ struct user_record {
 };
 
 void user_record_ask(struct user_record *r);
+/* Is each row whole, and can the next page be asked for? Otherwise done() gets MALFORMED, because a
+ * part of the record must not pass for all of it. Pure. */
+bool user_record_page_valid(const struct user_record *r, const Mq__QueryResult *page);
 /* Not while it is asking. */
 void user_record_deinit(struct user_record *r);
 /* Submits the command. request: zeroed, with done and arg set. */
