@@ -13,23 +13,6 @@
 #define FLAG_LOG_FULL 16u                 /* of the sender, beside any message */
 #define NUMBER_LIMIT  (UINT64_C(1) << 62) /* terms and indexes lie below */
 
-uint32_t message_entries_fit(const struct engine_entry *entries, uint32_t n, uint32_t bytes_max)
-{
-    uint64_t size = 0;
-    uint32_t i;
-
-    if (bytes_max > FRAME_PAYLOAD_MAX) {
-        bytes_max = FRAME_PAYLOAD_MAX;
-    }
-    for (i = 0; i < n && i < MESSAGE_ENTRIES_MAX; i++) {
-        size += entries[i].payload != NULL ? entries[i].payload->size : 0;
-        if (i > 0 && size > bytes_max) {
-            break;
-        }
-    }
-    return i;
-}
-
 /* ---- out ---- */
 
 /* Writes a, b, c and the flags of the fixed part. */

@@ -61,10 +61,6 @@ struct message_in {
     struct block *configuration;
 };
 
-/* The number of entries, at least 1, that fit into one frame with at most bytes_max (and
- * FRAME_PAYLOAD_MAX) of payload. The sender splits a larger append, and each part continues the one
- * before. */
-uint32_t message_entries_fit(const struct engine_entry *entries, uint32_t n, uint32_t bytes_max);
 /* from and to are the message's. TOO_BIG over the limits above, INVALID when entries are not
  * filled in. */
 enum status message_encode(const struct message_envelope *env, const struct engine_message *m,

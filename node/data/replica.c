@@ -656,14 +656,3 @@ void replica_stop(struct replica *r)
 {
     atomic_store(&r->stopping, true);
 }
-
-uint64_t replica_committed_index(struct replica *r)
-{
-    struct store *s = current(r);
-    if (s == NULL) {
-        return 0;
-    }
-    uint64_t index = query_committed_index(s);
-    store_unref(s);
-    return index;
-}

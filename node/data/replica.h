@@ -53,7 +53,5 @@ enum status replica_scrub(struct replica *r, uint64_t deadline_ms, struct buffer
 bool replica_damaged(const struct replica *r);
 /* The process is stopping: scrubs end soon. */
 void replica_stop(struct replica *r);
-/* The last index whose effects a query sees. Any thread. */
-uint64_t replica_committed_index(struct replica *r);
 
 #endif

@@ -180,7 +180,6 @@ static void an_environment_lives_through_checkpoints_and_starts(void)
     write_some(&n, 100);
     CHECK_EQ(n.position.index, 200);
     CHECK_EQ(query_index(&n), 200);
-    CHECK_EQ(replica_committed_index(n.replica), 200);
     CHECK_EQ(replica_query_since(n.replica, (struct bytes){NULL, 0}, NULL, 201, &out),
              STATUS_CLOSED);
     CHECK_EQ(replica_query_since(n.replica, (struct bytes){NULL, 0}, NULL, 200, &out),

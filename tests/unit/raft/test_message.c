@@ -190,7 +190,7 @@ static void an_install_brings_its_configuration(void)
     block_unref(m.install.configuration);
 }
 
-static void what_does_not_fit_is_refused_and_can_be_cut(void)
+static void what_does_not_fit_is_refused(void)
 {
     static struct engine_entry entries[MESSAGE_ENTRIES_MAX + 1];
     struct engine_message m = message(MESSAGE_APPEND);
@@ -203,7 +203,6 @@ static void what_does_not_fit_is_refused_and_can_be_cut(void)
     m.append.entries = entries;
     m.append.n = MESSAGE_ENTRIES_MAX + 1;
     CHECK_EQ(message_encode(&envelope, &m, &frame), STATUS_TOO_BIG);
-    CHECK_EQ(message_entries_fit(entries, m.append.n, UINT32_MAX), MESSAGE_ENTRIES_MAX);
     m.append.n = MESSAGE_ENTRIES_MAX;
     CHECK_OK(message_encode(&envelope, &m, &frame));
     block_unref(frame);
@@ -212,9 +211,6 @@ static void what_does_not_fit_is_refused_and_can_be_cut(void)
     }
     m.append.n = 10;
     CHECK_EQ(message_encode(&envelope, &m, &frame), STATUS_TOO_BIG);
-    CHECK_EQ(message_entries_fit(entries, 10, UINT32_MAX), 4);
-    CHECK_EQ(message_entries_fit(entries, 10, 1), 1);
-    CHECK_EQ(message_entries_fit(entries, 0, 1), 0);
     m.append.n = 4;
     CHECK_OK(message_encode(&envelope, &m, &frame));
     block_unref(frame);
@@ -372,7 +368,7 @@ CHECK_MAIN
     RUN(an_append_result_and_a_timeout_now_come_out_as_they_went_in);
     RUN(an_append_brings_its_entries);
     RUN(an_install_brings_its_configuration);
-    RUN(what_does_not_fit_is_refused_and_can_be_cut);
+    RUN(what_does_not_fit_is_refused);
     RUN(each_hostile_field_is_refused);
     RUN(cut_or_random_bytes_never_do_harm);
     RUN(a_frame_costs_little);
