@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/setting_text.h"
 #include "base/suggestion.h"
 
 #define KIB 1024ull
@@ -89,6 +90,10 @@ enum status cluster_setting_check(const struct cluster_setting *s, const char *v
         return setting_parse(&s->row, value, out, e);
     }
     struct setting_list *list = (struct setting_list *)(void *)((char *)out + s->row.offset);
+    if (strlen(value) >= SETTING_TEXT_MAX) {
+        return error_set(e, STATUS_TOO_BIG, "%s.%s has room for %d bytes. Use shorter names",
+                         s->row.section, s->row.key, SETTING_TEXT_MAX - 1);
+    }
     list->n = 0; /* the default gives way */
     enum status status = setting_parse(&s->row, value, out, e);
     for (unsigned i = 0; status == OK && i < list->n; i++) {

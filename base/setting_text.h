@@ -4,7 +4,7 @@
 
 #include "base/settings.h"
 
-#define SETTING_TEXT_MAX 600
+#define SETTING_TEXT_MAX 2048 /* with its NUL; the directory takes a value of this length */
 
 /* A number in the row's unit: "64MB", "5s", "4096". */
 const char *setting_number_format(const struct setting *row, uint64_t value, char *text,

@@ -13,6 +13,7 @@
 #include "base/cluster_settings.h"
 #include "base/hash.h"
 #include "base/setting_text.h"
+#include "base/text.h"
 #include "ctl/fleet.h"
 #include "ctl/moment.h"
 
@@ -125,7 +126,7 @@ enum status config_read(struct ctl *c, struct config_change *w, struct call_answ
     enum status s = settings_fetch(c, a, &result, out_code);
     if (s == OK) {
         const Mq__Setting *set = setting_of(result->settings, w->key);
-        snprintf(w->before, sizeof(w->before), "%.299s", set != NULL ? set->value : "");
+        snprintf(w->before, sizeof(w->before), "%s", set != NULL ? set->value : "");
         w->version = result->settings->version;
         mq__query_result__free_unpacked(result, NULL);
     }
@@ -191,38 +192,30 @@ static void change_fill(const struct change *w, struct screen *s)
     json_object_set_new(s->data, "hash", json_text(w->to.hash));
 }
 
-#define UNDO_TEXT_SIZE 400
-
-static const char *undo_text(const struct change *w, char text[UNDO_TEXT_SIZE])
+/* A list has blanks and stars, so a shell needs it in quotes. */
+static void note_undo(const struct change *w, struct screen *s)
 {
+    const char *before = w->to.before[0] != '\0' ? w->to.before : "default";
+    const char *quote = text_word(before, NULL) != NULL ? "" : "'";
     if (w->row->rises) {
-        return "there is no undo, because this setting can only rise";
+        screen_note(s, "there is no undo, because this setting can only rise");
+    } else {
+        screen_note(s, "undo: clusterctl config set %s %s%s%s --plan", w->key, quote,
+                    strchr(before, '\'') == NULL ? before : "VALUE", quote);
     }
-    snprintf(text, UNDO_TEXT_SIZE, "undo: clusterctl config set %s %s", w->key,
-             w->to.before[0] != '\0' ? w->to.before : "default");
-    return text;
 }
 
 static enum exit_code show_plan(const struct change *w)
 {
     struct screen s;
-    bool asked = w->c->arguments.options.plan;
     screen_init(&s, "config_plan");
     change_fill(w, &s);
-    snprintf(s.summary, sizeof(s.summary), "PLAN %s  %s: %s -> %s on all nodes", w->to.hash, w->key,
-             w->to.before[0] != '\0' ? w->to.before : "(not set)",
-             w->to.value[0] != '\0' ? w->to.value : "(not set)");
+    snprintf(s.summary, sizeof(s.summary), "PLAN %s  %s changes on all nodes", w->to.hash, w->key);
+    screen_line(&s, "  now: %s", w->to.before[0] != '\0' ? w->to.before : "(not set)");
+    screen_line(&s, "  new: %s", w->to.value[0] != '\0' ? w->to.value : "(not set)");
     screen_line(&s, "  %s", w->row->effect);
-    if (!asked) {
-        screen_message(&s, "NOT_CONFIRMED", SEVERITY_YELLOW, w->key,
-                       "nothing was done: neither --apply nor --confirm was given", "");
-        s.severity = SEVERITY_YELLOW;
-    }
-    char undo[UNDO_TEXT_SIZE];
-    screen_note(&s, "%s", undo_text(w, undo));
-    screen_note(&s, "to do it: clusterctl config set %s %s --apply %s --reason TEXT", w->key,
-                w->to.value[0] != '\0' ? w->to.value : "default", w->to.hash);
-    return ctl_finish(w->c, &s, asked ? EXIT_HEALTHY : EXIT_NOT_CONFIRMED);
+    note_undo(w, &s);
+    return ctl_finish_plan(w->c, &s, w->key, w->to.hash);
 }
 
 static enum exit_code carry_out(struct change *w)
@@ -234,10 +227,9 @@ static enum exit_code carry_out(struct change *w)
     }
     screen_init(&s, "config_set");
     change_fill(w, &s);
-    char undo[UNDO_TEXT_SIZE];
-    snprintf(s.summary, sizeof(s.summary), "done: %s is %s on all nodes (%s)", w->key,
-             w->to.value[0] != '\0' ? w->to.value : "what each node's file says",
-             undo_text(w, undo));
+    text_format(s.summary, sizeof(s.summary), "done: %s is %s on all nodes", w->key,
+                w->to.value[0] != '\0' ? w->to.value : "what each node's file says");
+    note_undo(w, &s);
     return ctl_finish(w->c, &s, EXIT_HEALTHY);
 }
 

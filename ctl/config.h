@@ -2,14 +2,15 @@
 #ifndef MQ_CTL_CONFIG_H
 #define MQ_CTL_CONFIG_H
 
+#include "base/setting_text.h"
 #include "ctl/ctl.h"
 
 #define HASH_TEXT_SIZE 17
 
 struct config_change {
     const char *key;
-    const char *value; /* "" = taken away */
-    char before[300];  /* "" = not set */
+    const char *value;             /* "" = taken away */
+    char before[SETTING_TEXT_MAX]; /* "" = not set */
     uint64_t version;
     char hash[HASH_TEXT_SIZE];
 };

@@ -135,7 +135,7 @@ static enum status change_setting(struct ctl *c, const struct pair *p, const cha
     struct error e = {0};
     const struct cluster_setting *row = cluster_setting_find(SETTING_KEY, &e);
     struct cluster_settings now = {0};
-    char value[1024];
+    char value[2 * SETTING_TEXT_MAX]; /* a text that is too long is refused, never cut */
     struct sentence items;
     struct config_change w = {.key = SETTING_KEY, .value = value};
     enum status status = config_read(c, &w, a, out_code);

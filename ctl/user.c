@@ -216,7 +216,7 @@ enum exit_code run_user_show(struct ctl *c)
     if (result->n_users == 0) {
         code = ctl_refuse(c, STATUS_NOT_FOUND,
                           "there is no user %s. To make one: clusterctl user assign %s SHARD", user,
-                          user);
+                          text_word(user, "USER"));
     } else {
         const Mq__User *u = result->users[0];
         screen_init(&s, "user");

@@ -33,7 +33,7 @@
 #define FOUNDING_BYTES_MAX       262144u
 #define SETTINGS_MAX             64u
 #define SETTING_KEY_BYTES_MAX    64u
-#define SETTING_VALUE_BYTES_MAX  256u
+#define SETTING_VALUE_BYTES_MAX  2048u
 #define SETTING_REASON_BYTES_MAX 200u
 
 struct queue;

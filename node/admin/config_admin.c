@@ -159,7 +159,7 @@ void config_set_start(struct request *r, const Mq__AdminConfigSet *a)
     Mq__Command command = MQ__COMMAND__INIT;
     Mq__SettingSet set = MQ__SETTING_SET__INIT;
     struct error e = {0};
-    uint8_t packed[1024];
+    uint8_t packed[2 * SETTING_TEXT_MAX];
     if (check(r->service->admin, a, &e) != OK) {
         request_refuse(r, e.status, e.text);
         return;
@@ -171,7 +171,7 @@ void config_set_start(struct request *r, const Mq__AdminConfigSet *a)
     command.body_case = MQ__COMMAND__BODY_SETTING_SET;
     command.setting_set = &set;
     if (mq__command__get_packed_size(&command) > sizeof(packed)) {
-        request_refuse(r, STATUS_TOO_BIG, "value and reason together have more than 900 bytes");
+        request_refuse(r, STATUS_TOO_BIG, "the reason is too long");
         return;
     }
     struct bytes payload = {packed, mq__command__pack(&command, packed)};

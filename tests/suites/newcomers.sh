@@ -91,6 +91,19 @@ check a_renamed_user cluster_ctl user rename dora dora.li
 check keeps_the_mailboxes reported dora.li 1
 check a_rule_names_a_shard_that_there_is ends 20 cluster_ctl config set users.shard '*=mail-bejing' \
     --confirm users.shard --reason test
+# As many rules as a list may have, with as many bytes.
+rules=$(printf '*@department-%d.of-the-university-of-beijing.test=mail-beijing ' {10..41})
+rules=${rules% }
+set_rules() { cluster_ctl config set users.shard "$1" --confirm users.shard --reason test; }
+rules_are() { [[ $(cluster_ctl -o json config get users.shard | jq -r '.data.settings[0].value') == "$1" ]]; }
+undo_by_its_hint() {
+    local hint
+    hint=$(set_rules '*=none' | sed -n 's/^undo: clusterctl \(.*\) --plan$/\1/p')
+    eval "cluster_ctl $hint --confirm users.shard --reason test" && rules_are "$rules"
+}
+check a_site_may_have_many_rules set_rules "$rules"
+check a_change_of_them_is_undone_as_printed undo_by_its_hint
+check a_plan_with_too_many_bytes_is_refused ends 64 cluster_ctl config set users.shard "${rules//@/@the-old-}" --plan
 cluster_users_by_hand >/dev/null || exit 1
 sleep 1
 new_user beijing stranger

@@ -4,7 +4,7 @@
 
 static enum status set(struct rig *r, const char *key, const char *value, uint64_t version)
 {
-    char k[100], v[300], reason[] = "CHG-1";
+    char k[100], v[SETTING_VALUE_BYTES_MAX + 2], reason[] = "CHG-1";
     snprintf(k, sizeof(k), "%s", key);
     snprintf(v, sizeof(v), "%s", value);
     RIG_COMMAND(c, SETTING_SET, setting_set, Mq__SettingSet, MQ__SETTING_SET__INIT);
@@ -73,7 +73,7 @@ static void a_change_on_old_knowledge_is_refused_and_changes_nothing(void)
 static void what_is_no_setting_is_refused(void)
 {
     struct rig r;
-    char long_key[80], long_value[280];
+    char long_key[80], long_value[SETTING_VALUE_BYTES_MAX + 2];
     memset(long_key, 'k', sizeof(long_key) - 1);
     memset(long_value, 'v', sizeof(long_value) - 1);
     long_key[sizeof(long_key) - 1] = long_value[sizeof(long_value) - 1] = '\0';
@@ -83,6 +83,7 @@ static void what_is_no_setting_is_refused(void)
     CHECK_EQ(set(&r, long_key, "x", 0), STATUS_INVALID);
     CHECK_EQ(set(&r, "a.b", long_value, 0), STATUS_INVALID);
     CHECK_EQ(set(&r, "a.b", "two\nlines", 0), STATUS_INVALID);
+    CHECK_OK(set(&r, "a.b", long_value + 1, 0));
     rig_close(&r);
     rig_open(&r, 1);
     CHECK_EQ(set(&r, "a.b", "x", 0), STATUS_INVALID);
