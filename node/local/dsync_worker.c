@@ -134,6 +134,14 @@ static bool run_sync(struct worker *w, const struct dsync_order *o, const char *
     return sent && doveadm_server_receive(s);
 }
 
+/* Without a state and without -f, dsync skips each mailbox whose totals are equal at both sites.
+ * But HIGHESTMODSEQ of a copy may be ahead, and then changed flags at home make it equal. */
+static bool run_home(struct worker *w, const struct dsync_order *o, const char *state)
+{
+    const char *full = state[0] == '\0' ? "-f" : NULL;
+    return run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", state, full));
+}
+
 static bool pull(struct doveadm_server *s, const struct dsync_order *o)
 {
     struct worker *w = container_of(s, struct worker, dovecot);
@@ -211,7 +219,7 @@ static bool carry_out(struct worker *w, const struct dsync_order *o, const char 
         case DSYNC_COPY:
             return run_copy(w, o);
         case DSYNC_HOME:
-            return run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", text));
+            return run_home(w, o, text);
         case DSYNC_PULL:
             return pull(s, o);
         case DSYNC_RESTORE:

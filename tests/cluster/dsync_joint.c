@@ -198,7 +198,8 @@ int main(int argc, char **argv)
         die(path);
     }
     int order = doveadm(argv[1]);
-    dprintf(order, "\t%s\tsync\t-1\t-s\t%s\ttcp:%s\n", user, argv[4], path);
+    dprintf(order, "\t%s\tsync\t-1\t-s\t%s%s\ttcp:%s\n", user, argv[4],
+            argv[4][0] == '\0' ? "\t-f" : "", path);
     int home = accept_home(listener, order);
     if (home >= 0) {
         int copy = doveadm(copy_socket);

@@ -68,6 +68,17 @@ the_state_saves_bytes() {
     [[ ${#bytes[@]} -eq 2 && ${bytes[1]} -lt $((bytes[0] / 2)) ]]
 }
 
+# The copy counts each message that it gets, and the home each command. So flags can close the gap.
+modseq() { at "$1" -f flow mailbox status -u anna highestmodseq Few | sed 's/.*=//'; }
+flags_hide_behind_equal_totals() {
+    local flags=('\Seen' '\Answered' '\Flagged' '\Draft') i gap
+    at home mailbox create -u anna Few && at home copy -u anna Few mailbox INBOX uid 1:10 && join anna 1 &&
+        gap=$(($(modseq copy) - $(modseq home))) || return 1
+    for ((i = 0; i < gap; i++)); do at home flags replace -u anna "${flags[i % 4]}" mailbox Few uid 1; done
+    SUITE_NOTE=", HIGHESTMODSEQ $(modseq home) and $(modseq copy)"
+    join anna 1 && equal anna
+}
+
 unknown_users_are_named() {
     ! join only-copy 1 && grep -x 'home no_user. Dovecot does not know this user' "$D/said" &&
         ! join only-home 1 && grep -x 'copy no_user. Dovecot does not know this user' "$D/said"
@@ -83,6 +94,7 @@ fill anna 200 || exit 1
 check "new mail is copied" new_mail_is_copied
 check "flags, expunges, moves and folders are copied" changes_are_copied
 check "the next run uses the state of the last" the_state_saves_bytes
+check "a run without a state copies flags, although the totals are equal" flags_hide_behind_equal_totals
 check "a user whom one Dovecot does not know is named" unknown_users_are_named
 check "Dovecot takes no command from the feed" no_command_is_taken
 check "no socket is left" nothing_is_left

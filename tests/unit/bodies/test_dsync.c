@@ -129,7 +129,8 @@ static int dials(int fd, const char *user, const char *state)
 {
     char expected[512], path[128] = "";
     snprintf(expected, sizeof(expected),
-             "\t%s\tsync\t-1\t-T\t60\t-x\t*mailquorum-work-*\t-s\t%s\ttcp:", user, state);
+             "\t%s\tsync\t-1\t-T\t60\t-x\t*mailquorum-work-*\t-s\t%s%s\ttcp:", user, state,
+             state[0] == '\0' ? "\t-f" : "");
     hears(fd, expected);
     for (size_t n = 0; n == 0 || path[n - 1] != '\n'; n++) {
         CHECK(n < sizeof(path) - 1 && recv(fd, path + n, 1, 0) == 1);
