@@ -19,14 +19,15 @@ debian13_run() {
     docker/base-image.sh 13 >"$log" 2>&1 || { DEBIAN13_WHY="the base image could not be made: $(tail -n 1 "$log")"; return 77; }
     for name in $variables; do arguments+=(-e "$name=${!name-}"); done
     # Some tests replace a file of the system for one program: unshare and mount --bind.
-    id=$(docker create --shm-size 1g --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined "${arguments[@]}" -e MQ_TMP=/tmp/out -e MQ_MAIL_TMP=/dev/shm -w /src mailquorum-base:13 bash -c "
+    # Volumes, because programs start several times more slowly from fuse-overlayfs.
+    id=$(docker create -v /usr -v /src -v /tmp --shm-size 1g --cap-add SYS_ADMIN --security-opt seccomp=unconfined --security-opt apparmor=unconfined "${arguments[@]}" -e MQ_TMP=/tmp/out -e MQ_MAIL_TMP=/dev/shm -w /src mailquorum-base:13 bash -c "
         mkdir /tmp/out && { tools/install-deps.sh build && tools/install-deps.sh demo && apt-get install -y mount dovecot-sieve; } >/tmp/deps 2>&1 || { tail -n 20 /tmp/deps; exit 1; }
         cmake --preset release >/dev/null && cmake --build --preset release --target $targets >/tmp/log 2>&1 || { tail -n 20 /tmp/log; exit 1; }
         echo \"Dovecot \$(dovecot --version)\" && $command")
     tar -c --exclude=./build --exclude=./.git --transform 's,^\.,src,' . | docker cp - "$id:/"
     docker start -a "$id" 2>&1 | tee "$log" | sed 's/^/  debian 13: /'
     code=$(docker wait "$id")
-    docker rm "$id" >/dev/null
+    docker rm -v "$id" >/dev/null
     return "$code"
 }
 
