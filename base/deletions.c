@@ -67,23 +67,27 @@ void deletions_init(struct deletions *d, const struct deletions_day *day)
     *d = (struct deletions){.day = *day};
 }
 
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
 /* How many of the messages that it had are gone, if none of the new ones is? */
 static uint64_t not_among(const struct deletions_box *b)
 {
-    uint64_t still = b->has > b->came ? b->has - b->came : 0;
-    return b->had > still ? b->had - still : 0;
+    return minus(b->had, minus(b->has, b->came));
 }
 
 void deletions_count(struct deletions *d, const struct deletions_box *b)
 {
-    uint64_t lost = b->had > b->has ? b->had - b->has : 0;
+    uint64_t lost = minus(b->had, b->has);
     uint64_t replaced = not_among(b) - lost;
     uint64_t had_today = b->had + b->lost_today;
     bool half =
         lost > 0 && had_today > DELETIONS_MAILBOX_MIN && lost + b->lost_today >= had_today / 2;
     d->had += b->had;
     d->has += b->has;
-    d->gained += b->has > b->had ? b->has - b->had : 0;
+    d->gained += minus(b->has, b->had);
     d->folders_had += b->use != MAILBOX_INBOX && b->had > 0;
     d->folders_lost += b->use != MAILBOX_INBOX && b->had > 0 && b->gone;
     if (b->use == MAILBOX_KEEPS) {
@@ -115,22 +119,31 @@ static bool percent(uint64_t part, uint64_t whole, uint64_t least)
     return part * 100 >= whole * least;
 }
 
+static uint64_t shrunk(const struct deletions *d)
+{
+    return d->keeps_lost + (by_pop3(d) ? 0 : d->inbox_lost);
+}
+
+static uint64_t swapped(const struct deletions *d)
+{
+    return d->keeps_replaced + (by_pop3(d) ? 0 : d->inbox_replaced);
+}
+
+/* A user may move old mail away while new mail comes. Then another mailbox has gained it. */
 static uint64_t replaced(const struct deletions *d)
 {
-    uint64_t n = d->keeps_replaced + (by_pop3(d) ? 0 : d->inbox_replaced);
+    uint64_t n = minus(swapped(d), minus(d->gained, shrunk(d)));
     return n >= DELETIONS_REPLACED_MIN && percent(n, d->had, DELETIONS_USER_PERCENT) ? n : 0;
 }
 
 uint64_t deletions_lost(const struct deletions *d)
 {
-    uint64_t lost = d->keeps_lost + (by_pop3(d) ? 0 : d->inbox_lost);
-    return replaced(d) + (lost > d->gained ? lost - d->gained : 0);
+    return replaced(d) + minus(shrunk(d), d->gained);
 }
 
 bool deletions_wait(const struct deletions *d)
 {
-    return deletions_lost(d) + d->keeps_replaced + (by_pop3(d) ? 0 : d->inbox_replaced) >
-           DELETIONS_FEW;
+    return deletions_lost(d) + swapped(d) > DELETIONS_FEW;
 }
 
 enum deletions_limit deletions_judge(const struct deletions *d, const struct deletions_day *store)

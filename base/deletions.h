@@ -35,7 +35,7 @@
 #define DELETIONS_USER_MAX      1000u /* whatever the user has */
 #define DELETIONS_MAILBOX_MIN   100u  /* a mailbox with more than that loses half */
 #define DELETIONS_FOLDERS_MIN   2u    /* with mail, at once, and more than half of them */
-#define DELETIONS_REPLACED_MIN  10u   /* and at least half of the user's messages, at once */
+#define DELETIONS_REPLACED_MIN  10u   /* with DELETIONS_USER_PERCENT, at once */
 #define DELETIONS_STORE_MIN     1000u /* with DELETIONS_STORE_PERCENT of the store's messages */
 #define DELETIONS_STORE_PERCENT 2u
 #define DELETIONS_STORE_USER    10u  /* beyond the limit of the store, less than that passes */
