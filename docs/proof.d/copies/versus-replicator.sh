@@ -34,6 +34,8 @@ trap 'exit 1' TERM INT
 
 defaults() { :; }
 tuned() { printf 'service doveadm {\n service_count = 1000\n}\n'; }
+# Each host needs a name of its own. dsync chooses by it where to lock, so with one name the runs of
+# the two directions block each other.
 replicator() { # OTHER PORT OTHER_PORT
     local replica=tcps:localhost:$3
     [[ ${REPLICATOR:-} != plain ]] || replica=tcp:$D/$1/run/doveadm-server
@@ -41,6 +43,7 @@ replicator() { # OTHER PORT OTHER_PORT
         "ssl_client_ca_file = $D/cert" 'doveadm_password = secret' \
         'service doveadm {' 'inet_listener {' "port = $2" 'ssl = yes' '}' '}'
     cat <<END
+import_environment = DOVECOT_HOSTDOMAIN=host$2.test
 mail_plugins = notify replication
 service aggregator {
   fifo_listener replication-notify-fifo {
