@@ -192,15 +192,16 @@ static void change_fill(const struct change *w, struct screen *s)
     json_object_set_new(s->data, "hash", json_text(w->to.hash));
 }
 
-/* A list has blanks and stars, so a shell needs it in quotes. */
-static void note_undo(const struct change *w, struct screen *s)
+/* A list has blanks and stars, so a shell needs it in quotes, and on one line. */
+static void show_undo(const struct change *w, struct screen *s)
 {
     const char *before = w->to.before[0] != '\0' ? w->to.before : "default";
     const char *quote = text_word(before, NULL) != NULL ? "" : "'";
+    s->verbatim = !w->c->arguments.options.quiet;
     if (w->row->rises) {
-        screen_note(s, "there is no undo, because this setting can only rise");
+        screen_line(s, "there is no undo, because this setting can only rise");
     } else {
-        screen_note(s, "undo: clusterctl config set %s %s%s%s --plan", w->key, quote,
+        screen_line(s, "undo: clusterctl config set %s %s%s%s --plan", w->key, quote,
                     strchr(before, '\'') == NULL ? before : "VALUE", quote);
     }
 }
@@ -213,8 +214,8 @@ static enum exit_code show_plan(const struct change *w)
     snprintf(s.summary, sizeof(s.summary), "PLAN %s  %s changes on all nodes", w->to.hash, w->key);
     screen_line(&s, "  now: %s", w->to.before[0] != '\0' ? w->to.before : "(not set)");
     screen_line(&s, "  new: %s", w->to.value[0] != '\0' ? w->to.value : "(not set)");
-    screen_line(&s, "  %s", w->row->effect);
-    note_undo(w, &s);
+    show_undo(w, &s);
+    screen_note(&s, "%s", w->row->effect);
     return ctl_finish_plan(w->c, &s, w->key, w->to.hash);
 }
 
@@ -229,7 +230,7 @@ static enum exit_code carry_out(struct change *w)
     change_fill(w, &s);
     text_format(s.summary, sizeof(s.summary), "done: %s is %s on all nodes", w->key,
                 w->to.value[0] != '\0' ? w->to.value : "what each node's file says");
-    note_undo(w, &s);
+    show_undo(w, &s);
     return ctl_finish(w->c, &s, EXIT_HEALTHY);
 }
 
