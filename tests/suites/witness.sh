@@ -53,14 +53,16 @@ forwards() {
     ASAN_OPTIONS=detect_leaks=0 timeout 40 "$HOSTILE" --node "$(cluster_address "$1")" --ca "$CLUSTER_CA" --cert "$W/node.crt" \
         --key "$W/node.key" --cluster "$id" --founding "$W/founding.pb" --name wit1 --id 3 --mode forward
 }
+# A node keeps one connection of each peer. The real witness would take its place back.
+cluster_stop wit1
 check commands_that_it_forwards_are_denied forwards bj1
 check by_the_other_node_too forwards sh1
-
+cluster_start wit1
+check all_are_there_again cluster_wait 30
 
 # ---- what it does for others ----
 
 alone() { cluster_ctl --node wit1 "$@"; }
-# A frame of the test above may just have cost it a connection to another node.
 check it_tells_its_status until_ 10 alone status
 passes_nothing_on() { ! alone --timeout 2s dict get prefs one --user anna@example.org >"$MQ_TMP/said" 2>&1 && grep 'ask a data node' "$MQ_TMP/said"; }
 check it_passes_nothing_on passes_nothing_on
