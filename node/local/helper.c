@@ -21,6 +21,7 @@
 #include "node/local/dsync_worker.h"
 
 #define EXIT_REFUSED 64
+#define REST_MS_MAX  1000 /* to wait for a busy child before it is killed */
 
 enum { FD_FEED, FD_IN, FD_OUT, FD_ERR, FD_FILE, FDS_MAX };
 
@@ -102,6 +103,30 @@ static void say(const struct order *o, struct helper_word word)
     send(o->fds[FD_FEED], &word, sizeof(word), MSG_NOSIGNAL);
 }
 
+/* The process runs, or waits for a disk. See proc(5). */
+static bool is_busy(pid_t pid)
+{
+    char text[128];
+    snprintf(text, sizeof(text), "/proc/%d/stat", pid);
+    int fd = open(text, O_RDONLY | O_CLOEXEC);
+    ssize_t n = read(fd, text, sizeof(text) - 1);
+    close(fd);
+    text[n > 0 ? n : 0] = '\0';
+    const char *name_end = strrchr(text, ')');
+    return name_end != NULL &&
+           (strncmp(name_end, ") R", 3) == 0 || strncmp(name_end, ") D", 3) == 0);
+}
+
+/* Dovecot creates a lock file first, and then writes its pid into it. If it is killed in between,
+ * the empty file blocks the mailbox for two minutes, deliveries included. A process that sleeps is
+ * not at that point. */
+static void wait_for_rest(pid_t pid)
+{
+    for (int ms = 0; ms < REST_MS_MAX && is_busy(pid); ms++) {
+        usleep(1000);
+    }
+}
+
 /* Until the child has ended. A session is killed, never asked to end: Dovecot would expunge. */
 static void wait_for_child(const struct order *o, pid_t pid)
 {
@@ -119,6 +144,9 @@ static void wait_for_child(const struct order *o, pid_t pid)
             feed.fd = -1;
         }
         int with = number == SIGTERM && o->q.ask != DOVEADM_SESSION ? SIGTERM : SIGKILL;
+        if (with == SIGKILL) {
+            wait_for_rest(pid);
+        }
         if (kill(-pid, with) != 0) {
             kill(pid, with); /* just started, it has no group yet */
         }

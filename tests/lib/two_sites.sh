@@ -35,10 +35,6 @@
 
 . tests/lib/debian13.sh
 
-# To wait after a kill. A process that dies with it may leave the lock file of a Maildir, and
-# Dovecot then waits two minutes before it removes the file.
-TWO_SITES_KILLED_SECONDS=240
-
 two_sites_suite() {
     D=$(mktemp -d /tmp/mqts.XXXXXX)
     chmod 711 "$D" # Dovecot has users of its own

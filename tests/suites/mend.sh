@@ -22,7 +22,7 @@ nothing_twice() { ! ids beijing "$1" 'mailbox guid' | uniq -d | grep .; }
 no_work_folder() { ! { at beijing mailbox list -u "$1" && at shanghai mailbox list -u "$1"; } | grep mailquorum; }
 order() { cluster_ctl copy "$1" "$2" --confirm "$2" --reason test; }
 plan_has() { cluster_ctl -o json copy "$1" "$2" --plan | jq -e ".data | $3" >/dev/null; }
-all_is_well() { until_ $TWO_SITES_KILLED_SECONDS mended "$1" && becomes_equal "$1" && nothing_twice "$1" && no_work_folder "$1"; }
+all_is_well() { until_ 90 mended "$1" && becomes_equal "$1" && nothing_twice "$1" && no_work_folder "$1"; }
 lose_disk() { # SITE USER
     install -d -o "$DOVECOT_MAIL_UID" "$D/empty" && mv "$D/$1/home/$2" "$D/dead-$1-$2" && put "$D/empty" "$D/$1/home/$2"
 }
@@ -72,7 +72,7 @@ restore_survives_kills() {
         sleep "0.$((RANDOM % 10))"
     done
     SUITE_NOTE=", $kills kills"
-    until_ $TWO_SITES_KILLED_SECONDS mended $ANNA
+    until_ 120 mended $ANNA
 }
 old_and_new_mail_is_there() {
     touch "$D/enough"

@@ -60,8 +60,7 @@ kill_feeds_on_the_way() {
 stranded_mail_comes_home() {
     ids shanghai 'mailbox uid guid' >"$D/before"
     the_home_goes_on &
-    cluster_ctl store rejoin beijing --confirm beijing --reason test && kill_feeds_on_the_way &&
-        until_ $TWO_SITES_KILLED_SECONDS all_are_home
+    cluster_ctl store rejoin beijing --confirm beijing --reason test && kill_feeds_on_the_way && until_ 120 all_are_home
 }
 no_message_is_lost_or_twice_and_no_uid_changes() {
     touch "$D/enough"

@@ -9,6 +9,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -40,7 +41,7 @@ static void ended(struct child *c)
 /* -c is followed by what the shell does. Like Dovecot's imap it works on at its end, whether by the
  * end of its input, by SIGTERM, or because nobody reads what it says. Returns when it has said its
  * pid. */
-static void start(bool session)
+static void start_with(bool session, const char *work)
 {
     struct buffer no_settings = {0};
     said[0] = '\0';
@@ -49,7 +50,8 @@ static void start(bool session)
     config.imap_children_max = 1;
     snprintf(config.doveadm, sizeof(config.doveadm), "/bin/sh");
     snprintf(config.doveadm_config, sizeof(config.doveadm_config),
-             "trap 'echo x >%s/end; exit' TERM PIPE; echo $$; read x; echo x >%s/end", dir, dir);
+             "trap 'echo x >%s/end; exit' TERM PIPE; echo $$; %s read x; echo x >%s/end", dir, work,
+             dir);
     child.output = output;
     child.ended = ended;
     CHECK_EQ(uv_loop_init(&loop), 0);
@@ -64,6 +66,11 @@ static void start(bool session)
         uv_run(&loop, UV_RUN_ONCE);
     }
     CHECK_EQ(child.pid, strtol(said, NULL, 10));
+}
+
+static void start(bool session)
+{
+    start_with(session, "");
 }
 
 static void finish(void)
@@ -115,6 +122,21 @@ static void a_session_that_is_ended_does_nothing_at_its_end(void)
     child_kill(&child);
     finish();
     CHECK(worked_at_its_end());
+}
+
+static void a_session_is_not_killed_while_its_lock_file_is_empty(void)
+{
+    char work[128], lock[64];
+    struct stat st;
+    snprintf(lock, sizeof(lock), "%s/lock", dir);
+    snprintf(work, sizeof(work), "{ while [ $((i+=1)) -lt 20000 ]; do :; done; echo $$; } >%s;",
+             lock);
+    start_with(true, work);
+    child_kill(&child);
+    finish();
+    CHECK_EQ(child.signal, SIGKILL);
+    CHECK(stat(lock, &st) == 0 && st.st_size > 0);
+    CHECK_EQ(unlink(lock), 0);
 }
 
 static void a_session_ends_with_its_keeper(void)
@@ -264,6 +286,7 @@ CHECK_MAIN
 {
     CHECK(mkdtemp(dir) != NULL);
     RUN(a_session_that_is_ended_does_nothing_at_its_end);
+    RUN(a_session_is_not_killed_while_its_lock_file_is_empty);
     RUN(a_session_ends_with_its_keeper);
     RUN(a_session_ends_with_the_feed);
     RUN(no_file_is_read_that_the_feed_may_not_read);
