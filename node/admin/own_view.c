@@ -103,6 +103,13 @@ static void own_moves(struct shard_item *item)
     to->handed_age_ms = v->handed_age_ms;
 }
 
+/* Room for SHARDS_MAX items would be 1.7 MB to clear, five times a second. */
+static void count_shard(void *n, struct shard *s)
+{
+    (void)s;
+    *(size_t *)n += *(size_t *)n < SHARDS_MAX;
+}
+
 static void add_shard(void *arg, struct shard *s)
 {
     struct own *o = arg;
@@ -260,8 +267,8 @@ struct block *own_view_pack(struct own_view *own_view)
     o->from = own_view;
     mq__node_view__init(&o->view);
     o->now_ms = clock_monotonic_ms(&clock_system);
-    o->capacity = SHARDS_MAX;
-    o->items = calloc(o->capacity, sizeof(*o->items));
+    host_each_shard(own_view->self->host, count_shard, &o->capacity);
+    o->items = calloc(o->capacity + 1, sizeof(*o->items));
     if (o->items == NULL) {
         return NULL;
     }
