@@ -5,9 +5,34 @@
 
 #include "ctl/screen.h"
 
+#define CONTINUED " \\" /* for a shell, the next line belongs to this one */
+
 static void new_line(size_t indent, FILE *out)
 {
     fprintf(out, "\n%*s", (int)indent, "");
+}
+
+/* The bytes of the command that begins here; 0: none does. It ends with its clause, or with the
+ * word after its last option. *out_options: it has options, so it is no sentence about the tool. */
+static size_t command_size(const char *text, bool *out_options)
+{
+    size_t n = 0, last_option = 0;
+    if (strncmp(text, "clusterctl ", strlen("clusterctl ")) != 0) {
+        return 0;
+    }
+    for (; text[n] != '\0' && text[n] != '\n'; n++) {
+        if (text[n] == ' ' && strchr(".,;:)", text[n - 1]) != NULL) {
+            break;
+        }
+        last_option = strncmp(text + n, " --", 3) == 0 ? n : last_option;
+    }
+    *out_options = last_option > 0;
+    for (size_t i = last_option + 1, blanks = 0; last_option > 0 && i < n; i++) {
+        if (text[i] == ' ' && ++blanks == 2) {
+            return i;
+        }
+    }
+    return n;
 }
 
 void paragraph_print(const char *text, size_t at, size_t indent, FILE *out)
@@ -18,7 +43,8 @@ void paragraph_print(const char *text, size_t at, size_t indent, FILE *out)
 void paragraph_print_within(const char *text, size_t at, size_t indent, size_t width, FILE *out)
 {
     char word[1024];
-    bool first = true;
+    bool first = true, options = false;
+    const char *command_end = text; /* of a command that needs several lines */
     while (*text != '\0') {
         if (strncmp(text, "\n\n", 2) == 0) {
             fputc('\n', out);
@@ -36,8 +62,15 @@ void paragraph_print_within(const char *text, size_t at, size_t indent, size_t w
         size = size < sizeof(word) - 1 ? size : sizeof(word) - 1;
         memcpy(word, text, size);
         word[size] = '\0';
-        size_t needed = text_width(word);
-        if (!first && at + 1 + needed > width) {
+        size_t needed = text_width(word), command = command_size(text, &options);
+        size_t room = command > 0 && indent + command <= width ? command : needed;
+        bool in_command = text < command_end;
+        if (options && indent + command > width) {
+            command_end = text + command;
+        }
+        room += text + size < command_end ? strlen(CONTINUED) : 0;
+        if (!first && at + 1 + room > width) {
+            fputs(in_command ? CONTINUED : "", out);
             new_line(indent, out);
             at = indent;
         } else if (!first) {

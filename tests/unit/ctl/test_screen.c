@@ -240,6 +240,28 @@ static void a_narrower_terminal_gets_narrower_lines(void)
     screen_deinit(&s);
 }
 
+static void check_at_40_columns(const char *line, const char *expected)
+{
+    struct screen s;
+    screen_init(&s, "x");
+    s.width = 40;
+    screen_line(&s, "%s", line);
+    char *text = printed(&s, 0);
+    CHECK_STR_EQ(text, expected);
+    free(text);
+    screen_deinit(&s);
+}
+
+static void a_command_in_a_text_can_be_pasted(void)
+{
+    check_at_40_columns("If it is gone: clusterctl member replace bj1. Then wait",
+                        "If it is gone:\n  clusterctl member replace bj1. Then\n  wait\n");
+    check_at_40_columns("undo: clusterctl home set anna@example.org --to beijing --plan",
+                        "undo: clusterctl home set \\\n  anna@example.org --to beijing --plan\n");
+    check_at_40_columns("clusterctl asks the nodes of a cluster over TLS",
+                        "clusterctl asks the nodes of a cluster\n  over TLS\n");
+}
+
 static void a_summary_that_fits_is_one_line(void)
 {
     struct screen s;
@@ -334,6 +356,7 @@ CHECK_MAIN
     RUN(every_field_of_the_envelope_is_there_and_unknown_is_null);
     RUN(nothing_is_wider_than_100_columns_but_with_wide);
     RUN(a_narrower_terminal_gets_narrower_lines);
+    RUN(a_command_in_a_text_can_be_pasted);
     RUN(a_summary_that_fits_is_one_line);
     RUN(an_answer_for_a_script_is_never_broken);
     RUN(ndjson_is_one_line);
