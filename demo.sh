@@ -1,15 +1,18 @@
 #!/bin/bash
-# demo: two data centres and a witness on this machine, real mail in both, a leader killed, a shard moved, and a fire.
+# demo: runs two data centres and a witness on this machine, with real mail in both data centres. It
+# kills a leader, moves a shard, and then destroys one data centre, as a fire would.
 #
-#   ./demo.sh            installs what is missing, builds, shows, cleans up after itself
+#   ./demo.sh            installs what is missing, builds, runs the demo and cleans up
 #   ./demo.sh --keep     leaves everything running and prints what to try
-#   ./demo.sh --corrupt  (for the proof) changes one byte of a known record in a stopped node's store: must end non-zero, and say
-#                        which node, shard and index
-#   MQ_DEMO_BIN=DIR      programs built before, instead of installing and building
+#   ./demo.sh --corrupt  (for the proof) changes one byte of a known record in a stopped node's
+#                        store. The demo must then exit non-zero and name the node, shard and index.
+#   MQ_DEMO_BIN=DIR      uses the programs in DIR, instead of installing and building
 #
-# It must be root's: Postfix and Dovecot give up rights they were started with (exit 77 if it isn't).
-# Five mailquorumd (beijing 2, shanghai 2, witness 1); a private Postfix, Dovecot and mailfeed a site; loopback only, nothing of
-# the system's mail configuration is read or changed. Every claim below is checked; the first one that does not hold ends the demo.
+# The demo needs root, because Postfix and Dovecot start as root and then drop privileges. Without
+# root it exits with 77.
+# The demo starts five mailquorumd (beijing 2, shanghai 2, witness 1). Each data centre has a
+# private Postfix, Dovecot and mailfeed. They use only loopback, and neither read nor change the
+# system's mail configuration. The demo checks every claim below and ends at the first false one.
 set -uo pipefail
 cd "$(dirname "$0")" || exit 1
 
@@ -18,7 +21,7 @@ for argument in "$@"; do
     case $argument in
         --keep) KEEP=yes ;;
         --corrupt) CORRUPT=yes ;;
-        *) sed -n '2,10s/^# \{0,1\}//p' "$0"; exit 64 ;;
+        *) sed -n '2,12s/^# \{0,1\}//p' "$0"; exit 64 ;;
     esac
 done
 
@@ -35,7 +38,7 @@ fail() { printf '\nFAILED: %s\n' "$*" >&2; exit 1; }
 TABLE=()
 row() { TABLE+=("$(printf '%-44s %s' "$1" "$2")"); note "$1: $2"; }
 
-# ---- what it needs ----------------------------------------------------------------------------------------------
+# ---- what it needs -------------------------------------------------------------------------------
 
 if [[ -n ${MQ_DEMO_BIN:-} ]]; then
     BUILD=$(cd "$MQ_DEMO_BIN/.." && pwd)
@@ -93,7 +96,7 @@ trap 'exit 1' INT TERM
 
 json() { cluster_ctl -o json "$@" 2>/dev/null; }
 
-# ---- the cluster -------------------------------------------------------------------------------------------------
+# ---- the cluster ---------------------------------------------------------------------------------
 
 say 'Founding a cluster: beijing 2, shanghai 2, witness 1; two mail shards, each at home in one site'
 cluster_init "$D" five || fail 'clusterctl init'
@@ -102,7 +105,7 @@ cluster_start $CLUSTER_NODES
 cluster_wait 30 home || fail 'the cluster did not come up'
 cluster_ctl status | sed 's/^/  /'
 
-# ---- mail --------------------------------------------------------------------------------------------------------
+# ---- mail ----------------------------------------------------------------------------------------
 
 # Twenty users have their home at each site. The feeds copy their mail to the other one.
 declare -A USERS COPY_PORT HINT_PORT OTHER_SITE=([beijing]=shanghai [shanghai]=beijing)
@@ -140,7 +143,8 @@ for site in beijing shanghai; do
     note "$site: Postfix $(postconf -dh mail_version), Dovecot $(dovecot_version) and mailfeed, for 20 users of its own and copies of the other's"
 done
 
-# Four senders a site, each for five of its users; every tenth message goes where nobody listens, and stays queued.
+# Starts four senders in a site, each for five of its users. Every tenth message goes to a
+# destination where no server listens, so it stays queued.
 senders() {
     local site=$1 round=$2 count=$3 pause=$4 k users
     postfix_use "$D/$site/postfix"
@@ -237,7 +241,7 @@ say 'Every record is read from the OTHER site, and compared with what Dovecot sa
 compare 'records read from the other site'
 cluster_ctl --node sh1 mailbox list u01@beijing.test | sed 's/^/  /'
 
-# ---- failures ----------------------------------------------------------------------------------------------------
+# ---- failures ------------------------------------------------------------------------------------
 
 start_writer() {
     "$BUILD/writer" --nodes "$(cluster_address bj1 bj2 sh1 sh2 | tr -d ' ')" --ca "$CLUSTER_CA" --cert "$CLUSTER_CERT" --key "$CLUSTER_KEY" \
@@ -288,7 +292,7 @@ say 'Mail went on; the records are compared again'
 traffic beijing second || fail 'mail to beijing was not taken'
 compare 'records after both'
 
-# ---- one index, one digest ---------------------------------------------------------------------------------------
+# ---- one index, one digest -----------------------------------------------------------------------
 
 # A byte of a known record, changed in every place a stopped node's store has it.
 corrupt() {
@@ -323,7 +327,7 @@ DIFFERENT=$(jq -r '.data.rows | group_by(.shard)[] | select((map(.digest) | uniq
 [[ -z $DIFFERENT ]] || fail "copies of $DIFFERENT differ"
 row 'copies verified from every stored pair' "$(jq '.data.rows | length' "$D/verify.json"), all equal"
 
-# ---- the fire ------------------------------------------------------------------------------------------------------
+# ---- the fire ------------------------------------------------------------------------------------
 
 report() { cluster_ctl --node sh1 -o json report lost-site beijing >"$1" || fail "report lost-site: $(cat "$1")"; }
 

@@ -1,25 +1,34 @@
 #!/bin/bash
 # test.sh [quick | NAME...]: everything that must hold before a change is done.
 #
-#   ./test.sh          packages; gcc, and clang with sanitizers, a warning being an error; unit
-#                      tests with both; house rules; then the suites of tests/suites. About 20 minutes, never over 25.
-#   ./test.sh quick    packages; clang with sanitizers; unit tests, house rules and the suites marked quick.
-#   ./test.sh NAME...  the builds and these suites only, without a limit for all of them.
+#   ./test.sh          installs packages; builds with gcc, and with clang and sanitizers (warnings
+#                      are errors); runs the unit tests of both builds, the house rules and then the
+#                      suites of tests/suites. It takes about 20 minutes, never over 25.
+#   ./test.sh quick    installs packages; builds with clang and sanitizers; runs the unit tests, the
+#                      house rules and the suites marked quick.
+#   ./test.sh NAME...  builds and runs only these suites, without an overall time limit.
 #
-# The suites that are marked quick come first. The others take turns: $MQ_SEED shuffles them, and continuous integration takes it
-# from the commit. What does not fit into the time is *not run*: it is named, and counts as skipped. So does every suite on a machine
-# that is so busy with other work that real processes would miss their deadlines; `./test.sh NAME` runs it all the same.
+# The suites marked quick run first. $MQ_SEED shuffles the others, so they take turns; continuous
+# integration takes the seed from the commit. A suite that does not fit into the time is *not run*:
+# the runner names it and counts it as skipped. This happens to every suite if the machine is so
+# busy that real processes would miss their deadlines. `./test.sh NAME` runs the suite anyway.
 #
-# A suite is an executable tests/suites/NAME.sh. It starts in the top folder, finds the builds in $MQ_BUILD_GCC
-# and $MQ_BUILD_ASAN (quick: both are the build with sanitizers), takes its chance from $MQ_SEED, keeps to a temporary directory $MQ_TMP (a fresh one, removed afterwards), and ends with a line
+# A suite is an executable tests/suites/NAME.sh. It starts in the top folder and finds the builds in
+# $MQ_BUILD_GCC and $MQ_BUILD_ASAN. In a quick run, both name the build with sanitizers. The suite
+# takes its random seed from $MQ_SEED. It keeps its files in $MQ_TMP, a fresh temporary directory
+# that the runner removes afterwards. It ends with this line:
 #
 #       suite NAME: N passed, N failed, N skipped
 #
-# Comments at its top tell the runner more:   # seconds: N         what it usually takes on two quiet cores (default 60)
-#                                             # quick: yes         runs in quick too
-# No line, a timeout, or an exit code that contradicts the line counts as one failure. Where the machine is slow, $MQ_PATIENCE is
-# how many times longer than usual a suite waits for what it expects, and its time limit is as many times longer. MQ_SEED=N repeats a
-# run; what everything printed stays in build/test-logs. The last line is `N passed, N failed, N skipped`.
+# A missing line, a timeout, or an exit code that contradicts the line counts as one failure.
+# Comments at the top of a suite tell the runner more:
+#
+#       # seconds: N         the usual duration on two quiet cores (default 60)
+#       # quick: yes         the suite also runs in `./test.sh quick`
+#
+# On a slow machine, a suite's waits and its time limit are $MQ_PATIENCE times as long. MQ_SEED=N
+# repeats a run. All output stays in build/test-logs.
+# The last line of a run is `N passed, N failed, N skipped`.
 set -uo pipefail
 cd "$(dirname "$0")" || exit 2
 export LC_ALL=C
@@ -72,7 +81,8 @@ finish() {
     exit
 }
 
-# How many times slower than two quiet cores this machine is: 1, 2, ... The best of three: a short pause is not slowness.
+# Prints how many times slower this machine is than two quiet cores: 1, 2, ... It takes the best of
+# three measurements, so that a short pause does not count as slowness.
 slowness() { for _ in 1 2 3; do slowness_now; done | sort -n | head -n 1; }
 
 slowness_now() {

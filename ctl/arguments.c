@@ -1,4 +1,5 @@
-/* Parsing in two steps: flags are taken out into struct options, what remains is matched against the words of the commands. */
+/* The parser works in two steps. It first moves the flags into struct options. It then matches the
+ * remaining words against the words of the commands. */
 #include "ctl/arguments.h"
 
 #include <string.h>
@@ -225,7 +226,8 @@ static enum status flags_check(const struct command *c, uint64_t given, struct e
     return OK;
 }
 
-/* Plans belong to what is dangerous; elsewhere they would promise a protection that is not there. */
+/* Only dangerous commands have plans. On other commands the flags would promise a protection that
+ * does not exist. */
 static enum status danger_check(const struct command *c, const struct options *o, struct error *e)
 {
     bool dangerous = (c->marks & COMMAND_DANGEROUS) != 0;

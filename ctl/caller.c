@@ -1,5 +1,6 @@
-/* One connection at a time, one request at a time. connect(2) and everything after it is non-blocking under one deadline; names are
- * looked up with getaddrinfo, which blocks as long as the resolver likes. */
+/* The caller has one connection and one request at a time. connect(2) and everything after it is
+ * non-blocking and has one deadline. Only the name look-up blocks: getaddrinfo waits as long as the
+ * resolver takes. */
 #include "ctl/caller.h"
 
 #include <errno.h>
@@ -412,7 +413,8 @@ enum status caller_dial(struct caller *c, const char *node, const char *address,
                                     why != NULL ? why : "no address");
 }
 
-/* Writes and reads what there is, waiting until `until_ms` at most. Any status but OK: the connection is of no more use. */
+/* Writes and reads what it can, and waits until `until_ms` at most. After any status but OK the
+ * connection is unusable. */
 static enum status turn(struct caller *c, uint64_t until_ms)
 {
     struct bytes out = client_output(&c->client);
@@ -572,8 +574,8 @@ static bool passing(enum status s)
            s == STATUS_NO_QUORUM || s == STATUS_CANCELED;
 }
 
-/* A refusal after an attempt whose outcome is unknown: only what apply itself says settles it, for a session gives the first
- * attempt's answer again. */
+/* Does this refusal settle an earlier attempt whose outcome is unknown? Only a refusal from apply
+ * itself does, because a session repeats the answer to the first attempt. */
 static bool settles(enum status s)
 {
     return s == STATUS_CONFLICT || s == STATUS_NOT_FOUND;
@@ -607,8 +609,8 @@ struct calling {
     struct call_answer kept; /* the last refusal: what is told when nothing better comes */
     bool has_kept;
     bool maybe; /* one attempt may yet be carried out */
-    struct error
-        why; /* the failure that helps most: a refusal of our certificate beats a node that is only down */
+    /* The most helpful failure. A refused certificate says more than a node that is down. */
+    struct error why;
     enum status worst;
     unsigned failures;
 };

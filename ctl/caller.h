@@ -1,10 +1,15 @@
-/* A caller asks the cluster: it keeps one connection to one node, drives the client engine with poll(2), and answers each call
- * synchronously. It tries the nodes in turn until one answers, follows the leader named in an answer, and repeats what may be
- * repeated (reads, hints, and commands of a session, which keep their session and sequence) until the deadline.
+/* A caller sends requests to the cluster. It keeps one connection to one node, drives the client
+ * engine with poll(2), and answers each call synchronously. It tries the nodes in turn until one
+ * answers, and follows the leader that an answer names. Until the deadline it repeats the requests
+ * that are safe to repeat: reads, hints, and commands of a session. A repeated command keeps its
+ * session and sequence.
  *
  * Happy path: caller_open -> caller_call ... -> caller_close.
- * Fails: UNREACHABLE when no node answered in time, TLS or DENIED when one refused our certificate, UNKNOWN_OUTCOME for a change that
- * was sent and not answered. A refusal by the cluster is an answer, not a failure: call returns OK and outcome says REFUSED. */
+ *
+ * A call fails with UNREACHABLE when no node answered in time, and with TLS or DENIED when a node
+ * refused our certificate. It fails with UNKNOWN_OUTCOME when a change was sent and not answered. A
+ * refusal by the cluster is an answer, not a failure: the call returns OK and the outcome is
+ * REFUSED. */
 #ifndef MQ_CTL_CALLER_H
 #define MQ_CTL_CALLER_H
 
@@ -40,8 +45,9 @@ enum call_flag {
 };
 
 struct caller;
-/* Nodes: those of the options, else the configuration's, else (unix socket first) with --local. out_c's log goes to `log` if not
- * NULL. The configuration is borrowed. */
+/* The caller uses the nodes of the options, or else those of the configuration. With --local it
+ * prefers the unix socket of the configuration. It logs to `log` unless that is NULL. The
+ * configuration is borrowed. */
 enum status caller_open(const struct ctl_config *config, const struct options *options, FILE *log,
                         struct caller **out_c, struct error *e);
 void caller_close(struct caller *c);
@@ -50,13 +56,16 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
                         unsigned flags, uint64_t deadline_at_ms, struct call_answer *out_answer,
                         struct error *e);
 unsigned caller_nodes_n(const struct caller *c);
-/* The node, from 0, that the next call begins with: that of the last answer, or the one after the last failure. */
+/* The node, counted from 0, that the next call tries first. It is the node that answered last, or
+ * the one after the node that failed last. */
 unsigned caller_present(const struct caller *c);
 /* Leaves the present node, unless it is that one. */
 void caller_turn_to(struct caller *c, unsigned node);
 uint64_t caller_now_ms(void);
-/* A TCP connection of its own to a node, for what is no call (copies): non-blocking, the caller's to close. The address is the
- * configuration's, or the one given. out_tls: what to speak on it; borrowed. UNREACHABLE, or INVALID without certificates. */
+/* Opens a separate, non-blocking TCP connection to a node, for traffic other than calls (copies).
+ * The user of this function closes it. The address comes from the configuration, or else from
+ * `address`. *out_tls is the borrowed TLS context for the connection. Fails with UNREACHABLE, or
+ * with INVALID when there are no certificates. */
 enum status caller_dial(struct caller *c, const char *node, const char *address, uint64_t until_ms,
                         int *out_fd, struct tls_context **out_tls, struct error *e);
 /* Whom the nodes see in us; borrowed. NULL: unix sockets only. */

@@ -1,5 +1,8 @@
-/* Certificates: a key is drawn, a certificate filled in, signed by the CA, and both are written to new files (never over old ones).
- * Fails for files that exist or cannot be written, a CA key that others may read, a name that is none. */
+/* Issuing a certificate: generate a key, fill in the certificate, and sign it with the CA. Key and
+ * certificate go to new files, never over old ones.
+ *
+ * Issuing fails if a file exists or cannot be written, if others may read the CA key, or if the
+ * name is invalid. */
 #include "ctl/cert.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,8 @@
-/* Certificates of a cluster: a CA of its own, and what it signs (ECDSA P-256). The only file of ctl/ that knows OpenSSL.
- * A certificate says who its holder is by the URI in its SAN (proto/tls.h); DNS names and addresses beside it are for other tools. */
+/* The certificates of a cluster: its own CA, and what that CA signs (ECDSA P-256). No other file of
+ * ctl/ uses OpenSSL.
+ *
+ * The URI in a certificate's SAN identifies the holder (proto/tls.h). The DNS names and addresses
+ * beside it are for other tools. */
 #ifndef MQ_CTL_CERT_H
 #define MQ_CTL_CERT_H
 
@@ -26,14 +29,17 @@ struct cert_request {
 
 /* PERMISSION: another user could replace what is written into this directory. */
 enum status cert_directory_check(const char *dir, struct error *e);
-/* Writes DIR/ca.crt and DIR/ca.key (0600); the directory must exist. EXISTS when either is there. */
+/* Writes DIR/ca.crt and DIR/ca.key (0600). The directory must exist. Returns EXISTS when either
+ * file is already there. */
 enum status cert_ca_new(const char *dir, const char *cluster_name, struct error *e);
-/* Signs with the CA in ca_dir; writes both files, neither of which may exist. The key file is 0600. */
+/* Signs with the CA in ca_dir and writes both files. Neither may exist yet. The key file has mode
+ * 0600. */
 enum status cert_issue(const char *ca_dir, const struct cert_request *request,
                        const char *certificate_file, const char *key_file, struct error *e);
 /* A new file (0600) with this key of the log (proto/seal.h). */
 enum status cert_log_key_write(const char *path, const char *line, struct error *e);
-/* Of our own certificate: it ends within CERT_WARN_MS, and what to do. false: it does not, out_text is left alone. */
+/* Returns true if our own certificate expires within CERT_WARN_MS; out_text then says so, and what
+ * to do. Otherwise out_text is unchanged. */
 #define CERT_WARNING_SIZE 768
 bool cert_warning(const struct tls_identity *own, uint64_t now_ms,
                   char out_text[CERT_WARNING_SIZE]);

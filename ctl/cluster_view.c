@@ -209,7 +209,8 @@ enum status cluster_view_read(const Mq__StatusView *from, struct cluster_view *v
     for (size_t i = 0; i < from->n_nodes; i++) {
         read_node(from->nodes[i], &v->nodes[v->nodes_n++]);
     }
-    /* Who leads first, then the copies: only the leader's word counts for how far the others are. */
+    /* Read the leaders first, then the copies. Only the leader's report of the others' progress
+     * counts. */
     for (int heads = 1; heads >= 0; heads--) {
         read_shards(v, from->shards, from->n_shards, -1, heads != 0);
         for (unsigned i = 0; i < v->nodes_n; i++) {

@@ -1,5 +1,6 @@
-/* The cluster as one node tells it (mq.StatusView), brought into rows: what the leader of a shard knows of its copies, put together with
- * what each node says of its own. Pure. What is not known stays unknown: a node that is not heard, a value without an owner. */
+/* The cluster as one node reports it (mq.StatusView), arranged in rows. The rows combine what a
+ * shard's leader knows of the copies with what each node says of its own copy. Pure. Unknown values
+ * stay unknown, for example when a node is not heard or a value has no owner. */
 #ifndef MQ_CTL_CLUSTER_VIEW_H
 #define MQ_CTL_CLUSTER_VIEW_H
 
@@ -78,8 +79,8 @@ struct cluster_view {
     Mq__AdminResult *result; /* owner of said; NULL = somebody else is */
 };
 
-/* MALFORMED when the view contradicts itself (more than the maxima). `v` is borrowed as long as out_view lives. The struct is large: allocate
- * it. */
+/* Returns MALFORMED when the view contradicts itself (it exceeds the maxima). `v` is borrowed as
+ * long as out_view lives. The struct is large, so allocate it. */
 enum status cluster_view_read(const Mq__StatusView *v, struct cluster_view *out_view);
 /* Allocated by calloc; with what it was read from, if it owns that. NULL is fine. */
 void cluster_view_free(struct cluster_view *v);

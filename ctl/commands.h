@@ -1,5 +1,7 @@
-/* The commands: one row each. Parser, --help, manual pages, completion and the tests that visit each row read this table, so a new
- * command is one row in commands.c, its run_... here, and its own flags in options.c; a noun with several verbs has a row in nouns[]. */
+/* The table of commands, one row each. The parser, --help, the manual pages, completion and the
+ * tests that visit each row all read this table. A new command therefore needs one row in
+ * commands.c, its run_... here, and its own flags in options.c. A noun with several verbs has a row
+ * in nouns[]. */
 #ifndef MQ_CTL_COMMANDS_H
 #define MQ_CTL_COMMANDS_H
 
@@ -22,8 +24,9 @@ enum command_mark {
     COMMAND_OFFLINE = 4,      /* talks to no node and needs no configuration */
     COMMAND_HIDDEN = 8,       /* for programs: in no list, page or completion */
     COMMAND_VIEW = 16, /* shows the cluster's health: exit codes 10, 11 and 12 are its answer */
-    COMMAND_ENDLESS =
-        32, /* may go on until it is stopped (it calls ctl_endless then): --timeout is for each question */
+    /* The command may run until it is stopped, and then calls ctl_endless. --timeout applies to
+     * each request. */
+    COMMAND_ENDLESS = 32,
     COMMAND_TABLE = 64, /* its answer has a table: there is something to say with -o csv */
 };
 
@@ -36,9 +39,9 @@ struct command {
     const char *words;   /* "cert ca init": the noun, then the verb */
     const char *summary; /* one line, no capital, no full stop */
     const char *text; /* more: paragraphs parted by an empty line, each of them whole sentences */
-    const char
-        *args; /* "USER [MAILBOX]": optional ones in [ ] and last; NULL = none. The words NODE,
-                          * SHARD, SITE, SETTING, FILE, DIR and a|b are completed. The last may end in "..." */
+    /* "USER [MAILBOX]": optional arguments are in [ ] and come last; NULL = none. The words NODE,
+     * SHARD, SITE, SETTING, FILE, DIR and a|b are completed. The last may end in "...". */
+    const char *args;
     const char *flags[COMMAND_FLAGS_MAX]; /* beside the global ones; NULL ends */
     unsigned marks;
     uint64_t timeout_ms;                     /* 0 = CTL_TIMEOUT_MS */
@@ -53,7 +56,7 @@ struct noun { /* one that has verbs */
     const char *text;
 };
 
-/* What is said of every dangerous one. */
+/* The help text that every dangerous command shares. */
 #define COMMAND_DANGER_TEXT                                                                     \
     "Dangerous: it takes two steps. --plan shows what would happen, and a hash. --apply HASH "  \
     "--reason TEXT carries it out, if nothing has changed since. --confirm NAME --reason TEXT " \

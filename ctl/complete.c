@@ -107,7 +107,8 @@ static void read_line(const char *const *words, unsigned n, struct line *out)
     }
 }
 
-/* How many of the row's words stand on the line, from the first; SIZE_MAX when one differs. *out_next: the row's next word. */
+/* Counts how many leading words of the command are on the line. Returns UINT32_MAX when a word
+ * differs. *out_next is the command's next word. */
 static unsigned words_of(const struct command *c, const struct line *l, const char **out_next)
 {
     const char *at = c->words;

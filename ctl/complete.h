@@ -1,5 +1,6 @@
-/* What may come next on a command line, from the table of commands. Pure: live names come from the caller. The shells' scripts call
- * `clusterctl complete -- WORD...`, so they know no command themselves. */
+/* Finds what may come next on a command line, from the table of commands. Pure: the caller supplies
+ * the live names. The shells' scripts call `clusterctl complete -- WORD...`, so they know no
+ * command themselves. */
 #ifndef MQ_CTL_COMPLETE_H
 #define MQ_CTL_COMPLETE_H
 
@@ -19,8 +20,8 @@ struct complete_names { /* where live names come from */
                  void (*each)(void *each_arg, const char *name, const char *says), void *each_arg);
 };
 
-/* words: those behind the program's name; the last is the one that is being typed and may be empty. Writes "candidate TAB what it is" a
- * line. names may be NULL. */
+/* `words` are the words after the program's name. The last one is being typed and may be empty.
+ * Writes one line for each candidate: "candidate TAB description". `names` may be NULL. */
 void complete(const char *const *words, unsigned n, const struct complete_names *names, FILE *out);
 /* The script that a shell loads; INVALID for a shell it does not know. */
 enum status complete_script(const char *shell, FILE *out, struct error *e);

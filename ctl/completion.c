@@ -1,5 +1,5 @@
-/* clusterctl completion bash|zsh, and the hidden clusterctl complete, which asks a node for names: for 300 ms at most; without
- * an answer the names of the configuration are offered. */
+/* clusterctl completion bash|zsh, and the hidden clusterctl complete. The latter asks a node for
+ * names and waits 300 ms at most. Without an answer it offers the names in the configuration. */
 #include <string.h>
 
 #include "ctl/complete.h"

@@ -1,4 +1,5 @@
-/* clusterctl config get, set, diff: settings of the whole cluster, which the directory holds, and what each node runs with.
+/* clusterctl config get, set, diff: the settings of the whole cluster, which the directory holds,
+ * and the values that each node runs with.
  *
  *   set KEY VALUE --plan                        what would change, and a hash; nothing is done
  *   set KEY VALUE --apply HASH --reason TEXT    that, unless any setting has changed since (21)

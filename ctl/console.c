@@ -1,4 +1,5 @@
-/* termios(3) and a handful of control sequences that every terminal since the VT100 knows; no library. */
+/* The console needs no library. It uses termios(3) and a few control sequences that every terminal
+ * since the VT100 knows. */
 #include "ctl/console.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
-/* The terminal as a screen of its own: keys as they are pressed, and everything put back however it ends (key, signal, error). */
+/* Uses the terminal as a full screen, and reads keys as they are pressed. The terminal is restored
+ * however the program ends: by a key, a signal or an error. */
 #ifndef MQ_CTL_CONSOLE_H
 #define MQ_CTL_CONSOLE_H
 
@@ -10,14 +11,15 @@
 bool console_possible(FILE *out);
 void console_open(FILE *out);
 void console_close(void);
-/* A key, or 0 when none came in time. 'q' also for a signal that ends programs, and when the terminal is gone. */
+/* Returns a key, or 0 when none came in time. Also returns 'q' after a signal that ends programs,
+ * and when the terminal is gone. */
 char console_key(uint64_t wait_ms);
 struct console_size {
     unsigned rows, columns;
 };
 struct console_size console_size(void);
-/* Puts the text up, from the top left; what does not fit is left out, to the right too: a line that the terminal broke would push the first
- * ones out. */
+/* Shows the text from the top left, and leaves out what does not fit. Long lines are cut too,
+ * because a wrapped line would push the first lines off the screen. */
 void console_show(const char *text);
 /* The lines that console_show puts up on a terminal of that size. */
 void console_fit(const char *text, struct console_size size, FILE *out);

@@ -1,8 +1,14 @@
-/* A copy of one shard from one node, as its own nodes fetch it (proto/peer.proto, FRAME_COPY_*), on a connection of its own.
+/* Fetches a copy of one shard from one node, on a separate connection. The nodes fetch copies from
+ * each other in the same way (proto/peer.proto, FRAME_COPY_*). The stream keeps one frame in
+ * memory.
  *
- * copy_stream_run: dial -> TLS, ALPN copy -> request -> head() once -> data() for each piece, in order -> OK after the last.
- * Fails: UNREACHABLE, TLS, NOT_FOUND (its checkpoint is older than min_index), DENIED (our certificate is no administrator's: no node
- * will answer otherwise), CLOSED (it refuses: no such shard or epoch there, or it is not ready), TIMEOUT, and whatever head() or data() say. Memory: one frame. */
+ * copy_stream_run dials, starts TLS with the ALPN for copies, and sends the request. It calls
+ * head() once, then data() for each piece in order. It returns OK after the last piece.
+ *
+ * It fails with UNREACHABLE, TLS, TIMEOUT, any status that head() or data() returns, or:
+ *   NOT_FOUND  The node's checkpoint is older than min_index.
+ *   DENIED     Our certificate is not an administrator's. Every node will answer the same.
+ *   CLOSED     The node refuses: it has no such shard or epoch, or it is not ready. */
 #ifndef MQ_CTL_COPY_STREAM_H
 #define MQ_CTL_COPY_STREAM_H
 

@@ -1,4 +1,5 @@
-/* One run of clusterctl: the parsed command line, the configuration, the caller, and what several commands need of the cluster. */
+/* One run of clusterctl: the parsed command line, the configuration, the caller, and the facts
+ * about the cluster that several commands need. */
 #ifndef MQ_CTL_CTL_H
 #define MQ_CTL_CTL_H
 
@@ -43,7 +44,8 @@ enum exit_code ctl_fail_as(struct ctl *c, const struct error *e, enum exit_code 
 /* A call that must end applied; else ctl_fail's code is in *out_code and the status is not OK. */
 enum status ctl_call(struct ctl *c, Mq__RequestHeader *header, struct bytes payload, unsigned flags,
                      struct call_answer *out_answer, enum exit_code *out_code);
-/* A query: linearizable, with --local the answering node's own. The result is the caller's to free (mq__query_result__free_unpacked). */
+/* Sends a linearizable query. With --local the node answers from its own state. The caller frees
+ * the result with mq__query_result__free_unpacked. */
 enum status ctl_query(struct ctl *c, const char *user, uint32_t shard, Mq__Query *query,
                       struct call_answer *out_answer, Mq__QueryResult **out_result,
                       enum exit_code *out_code);

@@ -1,6 +1,7 @@
-/* clusterctl dict get, set, unset, inc. Writes go through a session: opened first, so that an attempt whose outcome is unknown can be
- * repeated until it is known, and is carried out once. An entry of a user lives in the user's shard, a shared one in the shard that the
- * founding file names. */
+/* clusterctl dict get, set, unset, inc. A write opens a session first. An attempt with an unknown
+ * outcome can then be repeated until the outcome is known, and is carried out only once. A user's
+ * entry lives in the user's shard. A shared entry lives in the shard that the founding file
+ * names. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* The events of all nodes as they come: where each node's ring was read up to, and what is new since. */
+/* Follows the events of all nodes. The feed remembers how far it has read each node's ring, and
+ * fetches the newer events. */
 #ifndef MQ_CTL_EVENT_FEED_H
 #define MQ_CTL_EVENT_FEED_H
 

@@ -1,4 +1,5 @@
-/* Events of several nodes, put in order of time; what several nodes saw alike (the same key) stays once, as the earliest saw it. Pure. */
+/* The events of several nodes, sorted by time. When several nodes saw the same event (the same
+ * key), the list keeps only the earliest report. Pure. */
 #ifndef MQ_CTL_EVENT_LIST_H
 #define MQ_CTL_EVENT_LIST_H
 

@@ -1,4 +1,5 @@
-/* clusterctl events: the rings of all nodes put together by time; --follow goes on asking, twice a second. */
+/* clusterctl events merges the event rings of all nodes by time. With --follow it polls twice a
+ * second. */
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,6 @@
-/* clusterctl explain SHARD: who leads it since when and why, every candidate with every condition, and why it is not at home. The words are
- * the node's (raft/rules/explain.h). */
+/* clusterctl explain SHARD shows which node leads the shard, since when and why. It lists every
+ * candidate with every condition, and says why the leader is not at the home site. The node
+ * supplies the wording (raft/rules/explain.h). */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
-/* clusterctl feed list, show: the feeds on the mail hosts, as they last spoke. A node that was just started learns of a silent feed from the
- * others; the newest word wins. */
+/* clusterctl feed list, show: the last status that each feed on a mail host reported. A node that
+ * has just started learns of a silent feed from the other nodes. The newest report wins. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -42,7 +42,8 @@ struct feed_view {
 bool feed_view_read(const Mq__FeedView *from, struct feed_view *out_view);
 /* Does it speak? */
 bool feed_view_silent(const struct feed_view *f);
-/* Messages about it, at most max troubles of its own, and the highest severity. now_ms: Unix time. */
+/* Adds messages about the feed, with at most `max` of its own troubles. Returns the highest
+ * severity. now_ms is Unix time. */
 enum severity feed_view_judge(const struct feed_view *f, uint64_t now_ms, unsigned max,
                               struct screen *s);
 

@@ -1,5 +1,6 @@
-/* All nodes at once: a connection to each, for what only the node itself knows (its events, its operations, its configuration). A node that
- * does not answer holds the others up once, for FLEET_MS_MAX, and is then left alone for a while. */
+/* A fleet has a connection to every node. It asks for what only the node itself knows: its events,
+ * operations and configuration. A node that does not answer delays the others once, for
+ * FLEET_MS_MAX. The fleet then skips that node for a while. */
 #ifndef MQ_CTL_FLEET_H
 #define MQ_CTL_FLEET_H
 
@@ -25,13 +26,15 @@ struct fleet {
 /* The nodes of --node, else of the configuration. */
 enum status fleet_open(struct ctl *c, struct fleet **out_f, enum exit_code *out_code);
 void fleet_close(struct fleet *f);
-/* Not OK: n->why says why not; BUSY: it is being left alone. The result is the caller's to free with mq__admin_result__free_unpacked. */
+/* On failure n->why has the reason. BUSY means that the fleet skips this node for now. The caller
+ * frees the result with mq__admin_result__free_unpacked. */
 enum status fleet_ask(struct ctl *c, struct fleet_node *n, Mq__Admin *admin,
                       Mq__AdminResult **out_result);
 /* Which cluster it is, by a node that has answered; the view is no quorum's. */
 void fleet_source(const struct ctl *c, const struct fleet *f, struct screen *s);
-/* One yellow message for each node that did not answer. Gives the exit code: 30 when none did, 10 when some did not or the screen is yellow
- * or worse already, else 0. */
+/* Adds one yellow message for each node that did not answer, and returns the exit code. The code is
+ * 30 when no node answered. It is 10 when some did not, or when the screen is already yellow or
+ * worse. Otherwise it is 0. */
 enum exit_code fleet_judge(const struct fleet *f, struct screen *s);
 
 #endif

@@ -8,8 +8,9 @@
  *
  * `snapshot restore` is the same, with the pages of each shard in DIR/NODE (restore.h).
  *
- * Everything is checked before the first file is written; DIR must be new or empty, so nothing is ever written over. A failure half-way
- * leaves what was made and says so. */
+ * The command checks everything before it writes the first file. DIR must be new or empty, so
+ * nothing is ever overwritten. If the command fails half-way, it leaves the files that it has made
+ * and says so. */
 #include "ctl/init.h"
 
 #include <dirent.h>

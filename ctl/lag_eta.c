@@ -29,7 +29,8 @@ static int course_rank(const struct view_replica *r)
     }
 }
 
-/* Those that hear each other: the copy that crosses the limit first, or stays above it. NULL = not known. */
+/* Among the copies with a known lag, returns the one that stays above the limit or crosses it
+ * first. NULL = not known, as in a view without a quorum. */
 static const struct view_replica *worst_of(const struct cluster_view *v,
                                            const struct view_shard *shard)
 {

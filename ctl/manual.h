@@ -1,4 +1,5 @@
-/* The manual pages of clusterctl, from its tables: clusterctl(1), one for each noun, clusterctl.conf(5). */
+/* The manual pages of clusterctl, from its tables: clusterctl(1), one for each noun,
+ * clusterctl.conf(5). */
 #ifndef MQ_CTL_MANUAL_H
 #define MQ_CTL_MANUAL_H
 

@@ -1,4 +1,5 @@
-/* `clusterctl status --nagios`: one line, and the exit codes that Nagios, Icinga and their like have agreed on. Pure, but for the line. */
+/* `clusterctl status --nagios` prints one line, and uses the exit codes of Nagios, Icinga and
+ * similar tools. Pure, except that it prints the line. */
 #ifndef MQ_CTL_NAGIOS_H
 #define MQ_CTL_NAGIOS_H
 
@@ -8,9 +9,11 @@
 
 enum nagios_state { NAGIOS_OK, NAGIOS_WARNING, NAGIOS_CRITICAL, NAGIOS_UNKNOWN };
 
-/* That no node answers is critical, so that a pager rings; unknown is what the check itself has got wrong. */
+/* The state is critical when no node answers, so that a pager rings. Unknown means that the check
+ * itself went wrong. */
 enum nagios_state nagios_state(enum exit_code code);
-/* "MAILQUORUM WARNING - text". Newlines and bars of the text mean something to who reads it: they go. */
+/* Prints "MAILQUORUM WARNING - text". Newlines and bars in the text are replaced, because they have
+ * a meaning for the monitoring tool. */
 void nagios_print(enum exit_code code, const char *text, FILE *out);
 
 #endif

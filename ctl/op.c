@@ -1,5 +1,6 @@
-/* clusterctl op list, op watch: what the nodes are at that takes long. An operation is named NODE-NUMBER. Watching begins and ends nothing:
- * with Ctrl-C, or when the time is up, the operation goes on. */
+/* clusterctl op list, op watch: the long-running operations of the nodes. An operation is named
+ * NODE-NUMBER. Watching neither starts nor stops an operation: it goes on after Ctrl-C or a
+ * timeout. */
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>

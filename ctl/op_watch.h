@@ -1,8 +1,11 @@
-/* What a watch has seen of operations: those that it follows, and how each ended, also between two looks. Pure.
+/* A watch follows operations and records how each ended, even if it ended between two polls. Pure.
  *
- * A look is: op_watch_begin, op_watch_row for each row that the nodes tell, op_watch_end. An operation that is not told any more while its
- * node answers is lost (the node began anew), also where another one has its number since; so is one whose node is silent for
- * OP_WATCH_SILENT_MS. How a lost one ended nobody knows. */
+ * One poll calls op_watch_begin, then op_watch_row for each row that the nodes report, then
+ * op_watch_end.
+ *
+ * An operation is lost when its node answers but no longer reports it, because the node has
+ * restarted. This also holds if another operation now has its number. An operation is lost, too,
+ * when its node is silent for OP_WATCH_SILENT_MS. The outcome of a lost operation is unknown. */
 #ifndef MQ_CTL_OP_WATCH_H
 #define MQ_CTL_OP_WATCH_H
 

@@ -1,4 +1,5 @@
-/* Flags of clusterctl: one row each, read by the parser, --help and the test that visits every row. */
+/* The flags of clusterctl, one row each. The parser, --help and the test that visits every row read
+ * this table. */
 #ifndef MQ_CTL_OPTIONS_H
 #define MQ_CTL_OPTIONS_H
 

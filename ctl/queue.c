@@ -1,5 +1,7 @@
-/* clusterctl queue list, show, assign: what waits in the Postfix of a host, and what became of what waited. Long answers come in pages; each
- * page is read at its own position. What Postfix does not tell is null in JSON, with the reason under `absent`. */
+/* clusterctl queue list, show, assign: the mail that waits in a host's Postfix, and what became of
+ * the mail that waited there. Long answers come in pages, and each page is read at its own
+ * position. A value that Postfix does not report is null in JSON, with the reason under
+ * `absent`. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

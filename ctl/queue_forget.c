@@ -1,5 +1,5 @@
-/* clusterctl queue forget HOST [INSTANCE]: what was reported of a mail queue that is not there any more goes. Instance by instance, each done
- * or refused by itself; said again it goes on. */
+/* clusterctl queue forget HOST [INSTANCE] removes the record of a mail queue that no longer exists.
+ * Each instance is removed or refused separately. Running the command again continues the work. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,5 +1,8 @@
-/* clusterctl report lost-site SITE: what of the mail exists at that site and nowhere else, as the cluster knows it now, and which window it
- * cannot know. Every shard is asked, in pages; positions are read before the rows, so the windows are rather too long than too short. */
+/* clusterctl report lost-site SITE lists the mail that exists only at that site, as far as the
+ * cluster knows now. It also shows the time window that the cluster cannot know about.
+ *
+ * The command asks every shard, page by page. It reads the positions before the rows, so a window
+ * may be too long but not too short. */
 #include "ctl/report.h"
 
 #include <inttypes.h>
@@ -263,7 +266,8 @@ void report_window(struct report *r, uint64_t window_ms)
     r->facts.window_ms = window_ms > r->facts.window_ms ? window_ms : r->facts.window_ms;
 }
 
-/* Also of copies elsewhere: what they hold is part of the proof. Returns how many messages are there. */
+/* Collects the facts of the stores at the site. Stores with copies elsewhere count too, because
+ * their mail is part of the proof. Returns the number of messages at the site. */
 static uint64_t store_facts(struct report *r, const struct store_sums *sums)
 {
     uint64_t messages = 0;

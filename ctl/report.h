@@ -29,7 +29,8 @@ bool report_room(struct report *r);
 enum status report_feeds(struct report *r, enum exit_code *out_code);
 /* The queues of r->shard whose hosts stand at the site. */
 enum status report_queues(struct report *r, struct call_answer *a, enum exit_code *out_code);
-/* The feed of this host, or of this store (the other one NULL) has been heard of in the last day. */
+/* Has the feed of this host, or of this store, been heard in the last day? The other argument is
+ * NULL. */
 bool report_feed_heard(const struct report *r, const char *host, const char *store);
 /* How many feeds of the site leave out users or queues. */
 unsigned report_feeds_troubled(const struct report *r);

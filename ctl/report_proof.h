@@ -1,4 +1,5 @@
-/* Whether a loss report may say "nothing would be lost" as a fact and not only as far as is known. Pure: what is missing for that. */
+/* Decides whether a loss report may state "nothing would be lost" as a fact, and not only as far as
+ * is known. The functions are pure, and name what the proof lacks. */
 #ifndef MQ_CTL_REPORT_PROOF_H
 #define MQ_CTL_REPORT_PROOF_H
 

@@ -1,5 +1,6 @@
-/* The queues of a loss report: mail that a Postfix has accepted and not delivered exists on its host alone. A queue belongs to a host; where
- * that stands is recorded with the queue, so that it is known after the host and its feed are gone. */
+/* The queues of a loss report. Mail that a Postfix has accepted and not delivered exists only on
+ * its host. A queue belongs to a host. The host's site is recorded with the queue, so the site is
+ * still known after the host and its feed are gone. */
 #include <inttypes.h>
 #include <string.h>
 #include <time.h>
@@ -127,7 +128,7 @@ static void take_unplaced(struct report *r, const Mq__Queue *q)
                                     json_text(r->shard->name), "messages", json_count(q->open)));
 }
 
-/* By the clock of its host or the cluster's, whichever says that it is longer ago. */
+/* The age by the host's clock or by the cluster's clock, whichever is greater. */
 static uint64_t age_ms(const struct report *r, const Mq__Queue *q)
 {
     uint64_t at = q->swept_ms < q->complete_ms ? q->swept_ms : q->complete_ms;

@@ -1,5 +1,6 @@
-/* What may be lost with a site, as one line each: how far the records are behind its mail stores, and which bodies only it has. From the
- * counters that the leaders put into the view. Pure but for the screen. */
+/* Shows what may be lost with a site: how far the records lag behind its mail stores, and which
+ * bodies only that site has. Each of these is one line. The numbers come from the counters that the
+ * leaders put into the view. Pure, except that it writes to the screen. */
 #ifndef MQ_CTL_RPO_H
 #define MQ_CTL_RPO_H
 

@@ -1,5 +1,5 @@
-/* Filling a screen, and printing it as text. What does not fit into memory is left out rather than failing the command; the JSON side
- * is in screen_json.c. */
+/* Fills a screen and prints it as text. When memory runs out, the screen leaves content out and the
+ * command does not fail. The JSON output is in screen_json.c. */
 #include "ctl/screen.h"
 
 #include <inttypes.h>
@@ -272,7 +272,7 @@ bool screen_coloured(const struct options *o, FILE *out)
 void screen_print_json(const struct screen *s, bool compact, FILE *out);
 void screen_print_csv(const struct screen *s, FILE *out);
 
-/* A line that fits stays as it is; a longer one is broken, and what follows stands under it, indented. */
+/* A line that fits stays as it is. A longer line is wrapped, and its continuation is indented. */
 static void print_line(const char *line, size_t width, FILE *out)
 {
     size_t lead = strspn(line, " ");

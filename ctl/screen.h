@@ -63,8 +63,8 @@ void screen_message(struct screen *s, const char *id, enum severity severity, co
 void screen_message_to_front(struct screen *s, size_t i);
 /* Of the last message: since when (Unix time; 0 = unknown), and what not to do ("" = nothing). */
 void screen_message_more(struct screen *s, uint64_t since_ms, const char *avoid);
-/* Tables and sentences are at most `width` columns wide, but with -o wide: a cell that does not fit is cut and ends in ~. Colours only
- * when `out` is a terminal that wants them. */
+/* Tables and sentences are at most `width` columns wide, except with -o wide. A cell that does not
+ * fit is cut and ends in ~. Colours appear only when `out` is a terminal that wants them. */
 void screen_print(const struct screen *s, const struct options *o, FILE *out);
 /* "\033[31m" and its like, and what ends it; both empty where colours are not wanted. */
 bool screen_coloured(const struct options *o, FILE *out);

@@ -1,4 +1,5 @@
-/* The JSON side of a screen: the envelope of api v1. Every field is always there, null when it is not known. */
+/* The JSON output of a screen: the envelope of api v1. Every field is always present, and is null
+ * when its value is not known. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,9 @@
-/* clusterctl snapshot save, inspect: a file with a checkpoint of every shard, each as one of its nodes has it durably and at least as new
- * as everything acknowledged before the command began; and what such a file holds, checked byte by byte without a node. */
+/* clusterctl snapshot save writes a file with a checkpoint of every shard. Each checkpoint is
+ * durable on one of the shard's nodes. It includes everything that was acknowledged before the
+ * command began.
+ *
+ * clusterctl snapshot inspect shows what such a file holds. It checks every byte and needs no
+ * node. */
 #include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -196,8 +200,9 @@ static enum status copy_from(struct saving *v, uint64_t min_index, struct error 
     return s;
 }
 
-/* Its members in turn, again and again: until a checkpoint reaches the position (a few seconds), or the time is over. What no other node
- * and no other moment would mend ends it at once. */
+/* Asks the shard's members in turn until a checkpoint reaches min_index or the time is up. A
+ * checkpoint takes a few seconds to get there. A failure that neither another node nor a later
+ * attempt can fix ends the loop at once. */
 static enum status save_shard(struct saving *v, uint64_t min_index, struct error *out_e)
 {
     bool late = false;

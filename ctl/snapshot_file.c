@@ -1,4 +1,5 @@
-/* Frames into a file, and back with every promise of the format checked: order, shards without gaps, sizes, the check sum. */
+/* Writes frames to a file and reads them back. The reader checks every rule of the format: the
+ * order, shards without gaps, the sizes and the check sum. */
 #include "ctl/snapshot_file.h"
 
 #include <errno.h>
@@ -77,8 +78,9 @@ static bool part_is_ours(int fd)
     return s == STATUS_BUSY && (head[4] | head[5] << 8) == FRAME_SNAPSHOT_HEAD;
 }
 
-/* Who writes it holds its lock, which ends with the process: one that a killed save has left behind is begun again. The lock may be had
- * of a file that has just got its name, so the name is looked at once more. */
+/* The writer holds the lock of FILE.part, and the lock ends with the process. So a file that a
+ * killed save has left behind is started again. Another save may rename the file just before we get
+ * the lock, so we check the name once more. */
 static enum status part_open(struct snapshot_writer *w, struct error *e)
 {
     struct stat mine, named;

@@ -1,11 +1,19 @@
-/* The file of `clusterctl snapshot save` (proto/snapshot.proto): one consistent checkpoint of every shard, and a check sum over all.
+/* The file of `clusterctl snapshot save` (proto/snapshot.proto). It holds one consistent checkpoint
+ * of every shard, and a check sum over everything.
  *
- * Writing: snapshot_writer_open makes FILE.part and locks it (one that a killed save has left is begun again) -> for each shard snapshot_writer_shard, then its pages in order
- * (snapshot_writer_data; what has begun can be taken back) -> snapshot_writer_finish reads it all again, adds the check sum, syncs,
- * and only then it gets its name. Reading: snapshot_read gives head, shards and pages to a visitor as they come, so what a visitor
- * was given counts only if snapshot_read ends with OK. Memory: one frame.
- * Fails: EXISTS (nothing is overwritten), NO_SPACE and other statuses of the disk, CORRUPT for any bytes that were not written so,
- * VERSION for a newer file. */
+ * Writing:
+ * 1. snapshot_writer_open creates FILE.part and locks it. If a killed save has left that file
+ *    behind, the writer starts it again.
+ * 2. For each shard, call snapshot_writer_shard, then snapshot_writer_data with its pages in order.
+ *    An unfinished shard can be taken back.
+ * 3. snapshot_writer_finish reads everything again, adds the check sum, and syncs. Only then does
+ *    the file get its name.
+ *
+ * Reading: snapshot_read passes the head, the shards and the pages to a visitor as they come. They
+ * are valid only if snapshot_read returns OK. Only one frame is in memory at a time.
+ *
+ * Failures: EXISTS (nothing is overwritten), NO_SPACE and other statuses of the disk, CORRUPT for
+ * any bytes that differ from what was written, VERSION for a newer file. */
 #ifndef MQ_CTL_SNAPSHOT_FILE_H
 #define MQ_CTL_SNAPSHOT_FILE_H
 
@@ -23,13 +31,14 @@ enum status snapshot_writer_open(const char *path, const Mq__SnapshotHead *head,
 /* MALFORMED, and nothing is written, for one that snapshot_read would not take. */
 enum status snapshot_writer_shard(struct snapshot_writer *w, const Mq__SnapshotShard *shard,
                                   struct error *e);
-/* `data`: the frame's own payload; pieces follow each other without a gap, the last one ends the shard. */
+/* `data` is the frame's own payload. The pieces follow each other without a gap, and the last one
+ * ends the shard. */
 enum status snapshot_writer_data(struct snapshot_writer *w, uint64_t offset, struct bytes data,
                                  bool last, struct error *e);
 /* Takes the shard back that has begun and not ended. */
 enum status snapshot_writer_undo(struct snapshot_writer *w, struct error *e);
 enum status snapshot_writer_finish(struct snapshot_writer *w, struct error *e);
-/* What is not finished is removed. NULL is ok. */
+/* Removes the file if it is not finished. NULL is ok. */
 void snapshot_writer_free(struct snapshot_writer *w);
 
 struct snapshot_visitor { /* each may be NULL; any status but OK ends the reading with it */

@@ -1,4 +1,5 @@
-/* clusterctl status: one sentence of verdict, what the cluster survives, a row a site, and a message for each thing to know. */
+/* clusterctl status shows a verdict in one sentence, the failures that the cluster survives, a row
+ * for each site, and a message for each finding. */
 #include "ctl/status.h"
 
 #include <inttypes.h>
@@ -44,7 +45,8 @@ static enum status ask(struct ctl *c, int explain, uint64_t until_ms, struct clu
                    : error_set(e, STATUS_INTERNAL, "%s: the node's answer cannot be read", a->node);
 }
 
-/* A round: each node once, from the one that answered last, until one has a majority behind it. *out_why: what is told when none answers. */
+/* Asks each node once, until one has a majority behind it. The node that answered last comes first.
+ * *out_why is the error to report when no node answers. */
 static struct cluster_view *ask_round(struct ctl *c, int explain, struct call_answer *out_answer,
                                       struct error *out_why)
 {
@@ -273,7 +275,8 @@ static void survival_show(const struct cluster_view *v, struct screen *s)
     }
 }
 
-/* The worst message comes first: a trouble of a feed may be worse than all that the node's rules have found. */
+/* Moves the worst message to the front. A feed's trouble may be worse than every finding of the
+ * node's rules. */
 static void worst_first(struct screen *s)
 {
     for (size_t i = 0; i < json_array_size(s->messages); i++) {
@@ -319,8 +322,8 @@ enum severity status_brief(const struct cluster_view *v, uint64_t now_ms, struct
     return s->severity;
 }
 
-/* The one next step of the last message that the summary tells, and what makes it worse. The trouble
- * of the cluster comes after that of mail, and is the more urgent one. */
+/* Shows the next step for the last message in the summary, and what would make things worse. The
+ * cluster's trouble comes after the mail's trouble there, and is more urgent. */
 static void next_show(struct screen *s)
 {
     const json_t *worst = s->told > 0 ? json_array_get(s->messages, s->told - 1) : NULL;
@@ -356,7 +359,7 @@ static void show_sites(const struct cluster_view *v, struct screen *s)
     json_object_set_new(s->data, "sites", sites);
 }
 
-/* Whose view it is, and the counts. */
+/* Says which node gave the view, and how many nodes are up and shards have a leader. */
 static void source_format(const struct cluster_view *v, unsigned up, unsigned led, char *text,
                           size_t size)
 {

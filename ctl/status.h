@@ -7,13 +7,16 @@
 
 #define STATUS_EXPLAIN_NOTHING (-1)
 
-/* The nodes are asked in turn until one has a quorum view; else the last answer counts, and says that it has none. *out_view is the
- * caller's (cluster_view_free). explain: of this shard the explanation too. */
+/* Asks the nodes in turn until one has a quorum view. If none has, the last answer counts and says
+ * that it has no quorum. The caller frees *out_view with cluster_view_free. `explain` names a shard
+ * whose explanation is fetched too. */
 enum status status_fetch(struct ctl *c, int explain, struct cluster_view **out_view,
                          struct call_answer *out_answer, enum exit_code *out_code);
-/* Puts a message for each of the node's findings and each trouble of a feed into the screen; the highest severity among them. */
+/* Adds a message to the screen for each finding of the node and each trouble of a feed. Returns the
+ * highest severity among them. */
 enum severity status_judge(const struct cluster_view *v, uint64_t now_ms, struct screen *s);
-/* The same for a command whose subject is another one: why it is not green in one sentence, and the messages as JSON only. */
+/* The same for a command with another subject. One sentence says why the status is not green, and
+ * the messages appear only in JSON. */
 enum severity status_brief(const struct cluster_view *v, uint64_t now_ms, struct screen *s);
 /* A severity of a message; an unknown one is red. */
 enum severity status_severity(uint32_t number);

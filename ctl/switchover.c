@@ -1,10 +1,13 @@
-/* clusterctl switchover SHARD --to NODE: a planned move of the leader. It loses nothing or is refused.
+/* clusterctl switchover SHARD --to NODE: a planned move of the leader. The move loses nothing, or
+ * it is refused.
  *
- *   --plan                        shows rails and a hash, changes nothing
- *   --apply HASH --reason TEXT    carries that very plan out; refused (21) when anything of it has changed. Without --to the target is
- *                                 found by asking for the plan of each member until one has this hash
- *   --confirm SHARD --reason TEXT plan and apply at once
- *   none of them                  shows the plan and ends with 22: nothing is ever done by accident */
+ *   --plan                        Shows the rails and a hash, and changes nothing.
+ *   --apply HASH --reason TEXT    Carries out exactly that plan. It is refused (21) when any part
+ *                                 of the plan has changed. Without --to, the command asks for the
+ *                                 plan of each member until one has this hash.
+ *   --confirm SHARD --reason TEXT Plans and applies at once.
+ *   none of them                  Shows the plan and exits with 22, so that nothing happens by
+ *                                 accident. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,6 +1,9 @@
-/* clusterctl top: once a second what each shard does. On a terminal a screen with keys, which stands after the first look and takes a key
- * between two nodes; else (or with --once) one sample as plain text. Rates come from two looks, so also a single sample takes one
- * interval; when the second look fails, the first is shown and the rates are not known. */
+/* clusterctl top shows once a second what each shard does. On a terminal it shows a screen with
+ * keys. The screen appears after the first poll, and the command reads keys between the requests to
+ * two nodes. Without a terminal, or with --once, it prints one sample as plain text.
+ *
+ * Rates need two polls, so even a single sample takes one interval. When the second poll fails, the
+ * command shows the first one and the rates are unknown. */
 #include <inttypes.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -302,7 +305,8 @@ static enum exit_code watch(struct top *t, uint64_t interval_ms)
     return EXIT_HEALTHY;
 }
 
-/* The first look may take half of the time, so that there is some for the second; what it has seen is said whatever becomes of that. */
+/* The first poll may take half of the time, so that some remains for the second. The result of the
+ * first poll is shown even if the second fails. */
 static enum exit_code sample(struct top *t, uint64_t interval_ms)
 {
     struct screen s;

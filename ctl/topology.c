@@ -1,5 +1,5 @@
-/* Reading topology.ini: sections name a node or a shard, rows of three tables fill them in. What the whole must be is in
- * topology_check.c. */
+/* Reads topology.ini. Sections name a node or a shard, and the rows of three tables fill them in.
+ * topology_check.c checks the topology as a whole. */
 #include "ctl/topology.h"
 
 #include <ini.h>

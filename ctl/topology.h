@@ -2,18 +2,24 @@
  *
  *     [cluster]
  *     name = mail-prod
- *     install_directory = /etc/mailquorum     ; where a node's files will lie; empty: where they are made
+ *     install_directory = /etc/mailquorum     ; where a node's files will be installed;
+ *                                             ; empty: where they are made
  *     [node bj1]
  *     site = beijing
  *     role = data                             ; data | witness | standby
  *     address = bj1.example.org:7410          ; where the others reach it
- *     listen = [::]:7410                      ; default: the address; with install_directory: every address, its port
- *     socket = /run/mailquorum/mailquorumd.sock      ; default: none; with install_directory: this one
- *     data_directory = /var/lib/mailquorum           ; default: beside its files; with install_directory: this one
+ *     listen = [::]:7410                      ; default: the address; with install_directory:
+ *                                             ; its port on every address
+ *     socket = /run/mailquorum/mailquorumd.sock      ; default: none;
+ *                                                    ; with install_directory: this one
+ *     data_directory = /var/lib/mailquorum           ; default: beside its files;
+ *                                                    ; with install_directory: this one
  *     [shard mail-1]
- *     preference = beijing shanghai           ; sites, the first is home; default: the sites that hold data
+ *     preference = beijing shanghai           ; sites, the first is home;
+ *                                             ; default: the sites that hold data
  *     members = bj1 bj2 sh1 sh2 wit1          ; default: every data node and witness
- *     shared_dict = yes                       ; the one shard that holds `shared` entries; default: the first
+ *     shared_dict = yes                       ; the one shard that holds `shared` entries;
+ *                                             ; default: the first
  *     [directory]
  *     preference = beijing shanghai
  *     [host mx1]                              ; a mail host; default: one a data site, mail-SITE
@@ -21,8 +27,10 @@
  *     store = beijing                         ; hosts with the same mail have the same store;
  *                                             ; default, for the only one of a site: the site
  *
- * Read by the table, then checked as a whole (pure). Refused: two voters, an even number of voters without a witness, an address or
- * name used twice, a member that is no node, a site that is none. Warned about: what is allowed but survives less than one thinks. */
+ * A table drives the parser. A pure check then looks at the topology as a whole. It refuses two
+ * voters, an even number of voters without a witness, and an address or name used twice. It also
+ * refuses a member that is not a node, and an unknown site. It warns about a topology that is
+ * allowed but survives fewer failures than an operator would expect. */
 #ifndef MQ_CTL_TOPOLOGY_H
 #define MQ_CTL_TOPOLOGY_H
 

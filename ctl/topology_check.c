@@ -213,7 +213,8 @@ static enum status fill_preference(struct topology *t, struct topology_shard *s,
     return OK;
 }
 
-/* agreement.md: two voters survive less than one; an even number needs one more vote for nothing. */
+/* See agreement.md. Two voters survive fewer failures than one voter. An even number of voters
+ * needs one more vote and gains nothing. */
 static enum status check_voters(struct topology *t, const struct topology_shard *s, struct error *e)
 {
     unsigned voters = 0;

@@ -1,4 +1,5 @@
-/* The founding file drawn from a topology: ids, epochs and replica ids that never existed before. */
+/* Generates the founding file from a topology. Its ids, epochs and replica ids have never existed
+ * before. */
 #ifndef MQ_CTL_TOPOLOGY_FOUNDING_H
 #define MQ_CTL_TOPOLOGY_FOUNDING_H
 

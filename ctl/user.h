@@ -19,7 +19,8 @@ struct user_assignment {
     const char *what;            /* that the directory does not hold: "users" */
     const Mq__FoundingShard *to; /* out */
 };
-/* Done twice it is the same as once. On OK *out_result is the caller's to free (mq__admin_result__free_unpacked); on failure all is said. */
+/* Repeating the call changes nothing. On OK the caller frees *out_result with
+ * mq__admin_result__free_unpacked. On failure the error has already been reported. */
 enum status user_assign(struct ctl *c, struct user_assignment *w, struct call_answer *a,
                         Mq__AdminResult **out_result, enum exit_code *out_code);
 

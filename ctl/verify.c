@@ -54,7 +54,8 @@ static void row_show(const Mq__Founding *f, const Mq__VerifyRow *row, bool deep,
                                           "disputed", row->disputed, "text", json_text(row->text)));
 }
 
-/* The names of the copies of a shard that did not answer, and the first of them; NULL when all did. */
+/* Writes the names of the shard's copies that did not answer to `text`. Returns the first such
+ * copy, or NULL when all answered. */
 static const Mq__VerifyRow *silent_names(const Mq__Founding *f, const Mq__VerifyView *v,
                                          uint32_t shard, char *text, size_t size)
 {
@@ -102,7 +103,8 @@ static void disputed_message(const Mq__VerifyRow *row, const char *shard, struct
     screen_message_more(s, 0, "empty any store");
 }
 
-/* One message for each copy that is known to be wrong; one for a shard where that is not known, and one for its copies that are silent. */
+/* Adds one message for each copy that is known to be wrong. A shard gets one message if it is not
+ * known which copy is wrong, and one for all its silent copies. */
 static void messages_show(const Mq__Founding *f, const Mq__VerifyView *v, struct screen *s)
 {
     uint32_t shard_before = UINT32_MAX, disputed = UINT32_MAX;

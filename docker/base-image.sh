@@ -1,10 +1,12 @@
 #!/bin/bash
-# base-image.sh [12|13|all]: the images mailquorum-base:12 and mailquorum-base:13, a minimal Debian each, without
-# any registry: mmdebstrap makes the root from the mirror that this machine's own apt configuration names, and
-# docker import takes it in. An image that is there is left alone (--force makes it anew).
+# base-image.sh [12|13|all]: makes the minimal Debian images mailquorum-base:12 and
+# mailquorum-base:13 without a registry. mmdebstrap builds the root file system from the mirror in
+# this machine's apt configuration, and `docker import` makes the image. The script keeps an
+# existing image, unless --force is given.
 #
-# The image's apt keeps that mirror (main, updates, security), so tools/install-deps.sh works inside as it does
-# outside. Fails when no mirror is configured, or when it does not carry the release asked for.
+# The image's apt keeps that mirror (main, updates, security), so tools/install-deps.sh works inside
+# as it does outside. The script fails if no mirror is configured, or if the mirror lacks the
+# requested release.
 set -euo pipefail
 export LC_ALL=C
 cd "$(dirname "$0")/.."

@@ -1,11 +1,17 @@
 #!/bin/bash
-# proof.sh AREA/NAME [ARGUMENTS]: runs one proof of docs/proof.md. Without arguments it lists those that exist.
+# proof.sh AREA/NAME [ARGUMENTS]: runs one proof of docs/proof.md. Without arguments it lists the
+# proofs.
 #
-# A proof is an executable docs/proof.d/AREA/NAME.sh; the first comment line says what it proves. It starts in the
-# top folder with a release build in $MQ_BUILD and the builds of test.sh beside it, a fresh temporary directory
-# $MQ_TMP, and its chance in $MQ_SEED. It prints what it measured; the last line it prints is its verdict in
-# words. This script ends with one line:   proof AREA/NAME: PASS (SECONDS s): VERDICT      or FAIL, and that is
-# the exit code too. Exit 77 is a SKIP: this machine lacks what the proof needs, and the line says what.
+# A proof is an executable docs/proof.d/AREA/NAME.sh. Its first comment line says what it proves. It
+# starts in the top folder, with a release build in $MQ_BUILD and the builds of test.sh beside it.
+# It gets a fresh temporary directory in $MQ_TMP and its random seed in $MQ_SEED. It prints what it
+# measured, and its last line is its verdict in words.
+#
+# This script ends with one line, which says PASS or FAIL and agrees with the exit code:
+#
+#       proof AREA/NAME: PASS (SECONDS s): VERDICT
+#
+# Exit code 77 is a SKIP: this machine lacks something that the proof needs, and the line names it.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 2
 export LC_ALL=C

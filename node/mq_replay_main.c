@@ -3,10 +3,15 @@
  * running digest, and the digest recomputed from every pair. --commands also prints a line for each
  * command: its kind, and the certificate that asked for it.
  *
- * Nothing in DIR is changed: log and shards are copied (sparse) into a temporary directory (under TMPDIR) first, opened there as a
- * start would, and removed afterwards. --to stops at an index, so that nodes which stopped at different places can be
- * compared (entries at the very end may not be committed). Exit: 0 all shards replayed and every pair right, 1 a shard is
- * damaged or differs, 2 usage or no access. */
+ * The tool changes nothing in DIR. It first makes sparse copies of the log and the shards in a
+ * temporary directory under TMPDIR. It opens them as a starting node would, and removes them
+ * afterwards.
+ *
+ * --to stops at an index, so that nodes which stopped at different places can be compared. The
+ * entries at the very end may not be committed.
+ *
+ * Exit codes: 0 all shards were replayed and every pair is right, 1 a shard is damaged or differs,
+ * 2 wrong usage or no access. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -357,7 +362,7 @@ static int open_log(struct replay *r)
     return 0;
 }
 
-/* Whose directory it is, and that no process works on it. */
+/* Reads which node owns the directory, and checks that no process works on it. */
 static int read_identity(struct replay *r, const char *directory)
 {
     static struct record_file identity;

@@ -35,8 +35,9 @@
 #define RECORD_OVERHEAD_MAX  64u
 #define PEER_CHAIN_BYTES_MAX 32768
 #define LATE_MESSAGES_MAX    32u /* after the handshake; our own side sends none */
-#define CIPHERSUITES         "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
-#define GROUPS               "X25519:P-256"
+
+#define CIPHERSUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+#define GROUPS       "X25519:P-256"
 
 struct tls_context {
     unsigned references; /* its owner and each session */

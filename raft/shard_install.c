@@ -46,8 +46,8 @@ static void restart(struct shard *s, uint64_t sequence)
     s->reopen_same = sequence == 0;
     s->installed_index = sequence == 0 ? 0 : s->log_state.snapshot_index;
     s->announce_until_ms = 0;
-    shard_writer_lost(
-        s); /* the next engine begins as a follower: what waits for this leadership gets its answer now */
+    /* The next engine starts as a follower, so answer the requests that wait for this leader. */
+    shard_writer_lost(s);
     shard_reader_lost(s, STATUS_NO_LEADER);
     block_unref(s->install_snapshot.configuration);
     s->install_snapshot.configuration = NULL;
@@ -147,9 +147,8 @@ void shard_install_fetched(struct shard *s, enum status status, const struct uui
     if (s->state == SHARD_INSTALLING) {
         take_descriptor(s, d->index, d->term, d->configuration_index, d->configuration);
         forget_configurations(s);
-        if (d->term >
-            s->log_state
-                .term) { /* it comes from a term we have not heard of: else the log would make no sense */
+        /* The copy may come from a term that is new to us. Adopt it, or the log is inconsistent. */
+        if (d->term > s->log_state.term) {
             s->log_state.term = d->term;
             s->log_state.vote = 0;
         }

@@ -126,8 +126,8 @@ struct shard_applier {
     uint64_t moved_ms;  /* when apply last moved, or had nothing to do */
     uint64_t moved_sum; /* applied and visible then */
     uint64_t paused_until_ms;
-    bool
-        commit_owed; /* the last one found no space: before anything new is applied it is tried again */
+    /* The last commit found no space. It is tried again before anything new is applied. */
+    bool commit_owed;
     bool commit_asked;
     uint8_t digest[16];
 };
@@ -232,8 +232,9 @@ struct shard {
     struct log_fetch configuration_fetch;
     bool configuration_fetching;
     uint32_t fetches_n; /* append fetches in flight */
-    uint64_t
-        rotten_index; /* entries up to here can't be read back; none is kept for others. 0 = all can */
+    /* Entries up to this index cannot be read back, and none is kept for other nodes. 0 = all
+     * entries are readable. */
+    uint64_t rotten_index;
     bool dirty;
     uint64_t stop_index; /* applied when the stop was asked: its last checkpoint reaches it */
     bool closing;
@@ -260,8 +261,8 @@ struct shard {
     uint64_t announce_until_ms;
     struct engine_message result_form; /* our last AppendEntries result: version and features */
     uint64_t reopen_ms;                /* not before */
-    bool
-        reopen; /* put the engine (and the environment) up again from disk when everything is quiet */
+    /* Open the engine (and the environment) again from disk when everything is quiet. */
+    bool reopen;
     bool reopen_same;     /* only the engine: the environment stays as it is */
     bool damaged;         /* shard_repair: it is given up as soon as another one leads */
     bool lost;            /* the environment can't be used; a copy replaces it */

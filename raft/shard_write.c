@@ -284,7 +284,7 @@ static void propose_tick(struct shard *s)
     }
     if (shard_time_ms(s) < due->due_ms || w->builder.count > 0 || s->applier.paused_until_ms != 0 ||
         due->disk_low || shard_protects(s) || !log_has_room(s->host->log, 4096)) {
-        return; /* a batch that is about to go carries the time as well; the next turn looks again */
+        return; /* a pending batch carries the time as well; the next turn checks again */
     }
     struct batch_item item = {.command = {s->o.tick_command->data, s->o.tick_command->size}};
     if (batch_builder_add(&w->builder, &item) == OK) {

@@ -41,8 +41,8 @@ struct sm_descriptor {
 struct sm_entry {
     uint64_t index;
     uint64_t term;
-    struct block *
-        payload; /* a batch (proto/batch.h), or NULL: a barrier or change, which only moves the position */
+    /* A batch (proto/batch.h). NULL for a barrier or a change, which only moves the position. */
+    struct block *payload;
 };
 
 /* Answer to one command. */

@@ -206,15 +206,15 @@ struct store_row {
     uint32_t number;
     enum store_stage stage;
     uint64_t taker; /* who named it first (storage/apply_share.h) */
-    uint32_t
-        place; /* the lowest number of a store of the same site; its own when the site is not told */
+    /* The lowest number of a store at the same site; its own number when the site is unknown. */
+    uint32_t place;
     uint64_t complete_ms; /* all it held then is reported; 0: never told */
     uint64_t heard_ms;    /* of its last command */
     uint64_t mailboxes;
     uint64_t messages; /* that it holds */
     uint64_t bytes;
-    uint64_t
-        sole_messages; /* of these, those that no other place holds; told of one store of the place only */
+    /* How many of these messages no other place holds. Only one store of a place has the count. */
+    uint64_t sole_messages;
     uint64_t sole_bytes;
     uint64_t missing_messages; /* that others hold in its mailboxes and it does not */
     uint64_t missing_bytes;
@@ -266,8 +266,8 @@ struct cursor_row {
     uint64_t reported_ms;
     uint64_t messages; /* of the current generation, that carry its mark */
     uint64_t bytes;
-    uint64_t
-        sole_messages; /* of these, those without a mark of another place, counted at the lowest slot */
+    /* How many of these messages have no mark of another place. The lowest slot has the count. */
+    uint64_t sole_messages;
     uint64_t sole_bytes;
     uint64_t diverged;   /* UIDs under which the store has another message than the record */
     uint64_t missing_ms; /* since when it lacks messages of the record; 0: it has all */

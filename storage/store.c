@@ -143,9 +143,8 @@ static enum status ready(struct store *s)
         return failed(s, s->rows.failed);
     }
     if (s->redo && !digest_equal(s->rows.digest, s->position.digest)) {
-        return failed(
-            s,
-            STATUS_CORRUPT); /* apply is a function of the log, so the data are not what they were */
+        /* Apply depends only on the log, so a different digest means that the data have changed. */
+        return failed(s, STATUS_CORRUPT);
     }
     s->redo = false;
     return OK;

@@ -37,8 +37,9 @@
 
 #define STORE_UNCOMMITTED_BYTES_MAX (8u * 1024u * 1024u)
 #define STORE_RESERVE_BYTES         (64ull << 20)
-#define STORE_RESERVED_BYTES_MIN    (1ull << 20) /* with less taken ahead, a full disk stops apply */
-#define STORE_PIN_GROWTH_BYTES      (1ull << 30)
+/* A full disk stops apply when less than this is allocated in advance. */
+#define STORE_RESERVED_BYTES_MIN (1ull << 20)
+#define STORE_PIN_GROWTH_BYTES   (1ull << 30)
 
 /* Options of a store; they are copied. */
 struct store_options {
@@ -46,14 +47,15 @@ struct store_options {
     struct disk *disk;
     shard_id shard;
     uint64_t map_bytes; /* 0 = ENV_MAP_BYTES */
-    uint64_t
-        reserve_bytes; /* of the file system and of the map, kept free; as much again is taken ahead of use; 0 = STORE_RESERVE_BYTES */
-    void (*closed)(
-        void *
-            arg); /* when the environment has really been closed, after the last reference; NULL ok */
+    /* The store keeps this much of the file system and of the map free. It allocates as much again
+     * in advance. 0 = STORE_RESERVE_BYTES. */
+    uint64_t reserve_bytes;
+    /* Called when the environment is really closed, after the last reference. May be NULL. */
+    void (*closed)(void *arg);
     void *closed_arg;
-    uint64_t
-        pin_growth_bytes; /* since it was last read, and a copy is canceled; 0 = STORE_PIN_GROWTH_BYTES */
+    /* A copy is canceled when the environment has grown by more than this since the copy was last
+     * read. 0 = STORE_PIN_GROWTH_BYTES. */
+    uint64_t pin_growth_bytes;
 };
 
 struct store;
@@ -81,8 +83,9 @@ struct store_due {
     uint64_t time_ms; /* replicated time */
     uint64_t due_ms;  /* earliest expiry; <= time_ms when work is waiting for a tick; 0 = nothing */
     uint64_t dirty_bytes; /* of pages freed or allocated since the last checkpoint began */
-    bool
-        disk_low; /* less than reserve_bytes is free: propose nothing new, and commit again to hear of a change */
+    /* Less than reserve_bytes is free. Propose nothing new, and commit again to see whether that
+     * has changed. */
+    bool disk_low;
 };
 
 /* Apply thread. Entries must continue the position, also after a commit that returned NO_SPACE.

@@ -1,8 +1,10 @@
 #!/bin/bash
-# build-deb.sh [DIR]: the packages mailquorumd, mailfeed and clusterctl for the Debian it runs on, into DIR (default build/deb).
+# build-deb.sh [DIR]: builds the packages mailquorumd, mailfeed and clusterctl for the Debian
+# release that it runs on. The packages go to DIR (default build/deb).
 #
-# It builds in a copy of the sources, as any user; tools/install-deps.sh package brings what it needs. The version is debian/changelog's.
-# Fails with the last lines of dpkg-buildpackage when that does.
+# The script builds in a copy of the sources, and any user can run it.
+# `tools/install-deps.sh package` installs what it needs. The version comes from debian/changelog.
+# If dpkg-buildpackage fails, the script fails and prints the last lines of its output.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

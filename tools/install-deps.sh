@@ -1,17 +1,22 @@
 #!/bin/bash
-# install-deps.sh [build|test|demo|package|all]: the Debian packages that Mailquorum needs, on Debian 12 and 13.
+# install-deps.sh [build|test|demo|package|all]: installs the Debian packages that Mailquorum needs,
+# on Debian 12 and 13.
 #
-# Happy path: look what is missing (nothing: done, no root needed, no network); become root; refuse what would
-# replace another mail server; hold every daemon back; install. libraft must be 0.22: where apt offers another
-# one (Debian 12), that single package is taken from this machine's own mirror, suite NN-backports.
+# The script first checks what is missing. If nothing is missing, it ends and needs neither root nor
+# a network. Otherwise it becomes root, refuses to replace another mail server, blocks the start of
+# every daemon, and installs. libraft must be 0.22. If apt offers another version (Debian 12), the
+# script takes that one package from the suite NN-backports of this machine's own mirror.
 #
-# It removes nothing (--no-remove always), starts nothing (a policy-rc.d of its own for as long as it runs, and
-# services it brought are switched off for the next boot), and leaves no trace in apt's configuration: the
-# backports line is read from a temporary directory, with lists of its own. Never `-t NN-backports`: that would
-# replace Dovecot and Postfix.
+# The script removes nothing: it always passes --no-remove. It starts nothing: it installs its own
+# policy-rc.d while it runs, and disables new services for the next boot. It leaves apt's
+# configuration unchanged: apt reads the backports line from a temporary directory with its own
+# lists. Never use `-t NN-backports`, because that would replace Dovecot and Postfix.
 #
-# Exit: 0 all there · 1 an installation failed · 2 wrong usage or wrong system · 3 another mail server is in
-# the way.
+# Exit codes:
+#   0   all packages are installed
+#   1   an installation failed
+#   2   wrong usage or wrong system
+#   3   another mail server is in the way
 set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 
@@ -57,7 +62,7 @@ clang_runtime() {
 
 have_raft() { [[ "$(pkg-config --modversion raft 2>/dev/null || true)" == 0.22.* ]]; }
 
-# ---- nothing starts, everything is put back ----------------------------------------------------------------
+# ---- nothing starts, everything is put back ------------------------------------------------------
 
 TMP=
 HOLDING=
@@ -93,7 +98,7 @@ run() {
 APT=(-y -qq --no-remove --no-install-recommends -o DPkg::Lock::Timeout=300 -o Acquire::Retries=3
      -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold)
 
-# ---- another mail server ------------------------------------------------------------------------------------
+# ---- another mail server -------------------------------------------------------------------------
 
 explain_conflict() {
     die 3 "$1" \
@@ -103,7 +108,7 @@ explain_conflict() {
         "To build only (no mail server needed): tools/install-deps.sh build"
 }
 
-# Who already holds the place of the mail transport agent or of the IMAP server, other than what we install.
+# Refuses to continue if another package is already the mail transport agent or the IMAP server.
 refuse_other_mail_server() {
     local wanted=" $* " holder
     if [[ $wanted == *' postfix '* ]]; then
@@ -132,10 +137,11 @@ refuse_removal() {
     [[ -z $gone ]] || explain_conflict "installing $* would remove: $gone."
 }
 
-# ---- libraft -------------------------------------------------------------------------------------------------
+# ---- libraft -------------------------------------------------------------------------------------
 
-# Prints the numbered parts of apt's own configuration that name this Debian's main archive, each turned into one
-# for NN-backports: everything else of a line or stanza (mirror, Signed-By, options) stays as it is.
+# Finds the entries of apt's configuration that name this Debian's main archive. It writes each as a
+# numbered part for NN-backports. The rest of a line or stanza (mirror, Signed-By, options) stays
+# unchanged.
 backports_sources() {
     local codename=$1 out=$2 etc=${3:-/etc/apt} file n=0
     for file in "$etc"/sources.list "$etc"/sources.list.d/*.list; do
@@ -231,7 +237,7 @@ install_raft_from_backports() {
         "What to do: use a mirror that carries it, or put a libraft 0.22 of your own where pkg-config finds it."
 }
 
-# ---- what we brought does not start at the next boot either ---------------------------------------------------
+# ---- what we brought does not start at the next boot either --------------------------------------
 
 switch_off() {
     local unit
@@ -244,7 +250,7 @@ switch_off() {
     done
 }
 
-# ---------------------------------------------------------------------------------------------------------------
+# --------------------------------------------------------------------------------------------------
 
 install_packages() {
     local before_dovecot=1 before_postfix=1

@@ -1,5 +1,5 @@
 /* The status of the whole cluster, as far as this node honestly knows it: its own view, and what
- * the others said within the last second. What is older counts as unknown.
+ * the others said within the last second. Older reports count as unknown.
  *
  * `quorum` is true only if a linearizable read of the directory succeeded during this request. With
  * `local` the node does not try, and `local_majority` says whether it hears a majority. */

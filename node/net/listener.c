@@ -115,8 +115,8 @@ void listener_turn_away(struct listener *l, struct session *gone, enum crowd cro
     connection_close(&gone->connection, STATUS_OVERLOAD, "%s", why[crowd]);
 }
 
-/* Gives the session a place of that kind. If there are too many, one session is closed, which may be
- * this one. Returns how many places of the kind its identity has. */
+/* Gives the session a place of that kind. If there are too many, one session is closed, which may
+ * be this one. Returns how many places of the kind its identity has. */
 static unsigned take_place(struct listener *l, struct session *s, enum session_kind kind,
                            uint64_t identity)
 {

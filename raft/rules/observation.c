@@ -140,8 +140,8 @@ bool observation_connected(const struct observation *o, unsigned a, unsigned b)
                       observation_hears_now(o, b, a) != HEARING_NO);
 }
 
-/* A newer term wins. In the same term the lower node number wins, so that the result does not depend
- * on the order of nodes; two leaders of one term are a finding of their own. */
+/* A newer term wins. In the same term the lower node number wins, so that the result does not
+ * depend on the order of nodes; two leaders of one term are a finding of their own. */
 static bool goes_before(const struct observation *o, unsigned place, uint64_t term,
                         const struct observed_shard *s)
 {

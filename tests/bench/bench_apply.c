@@ -1,9 +1,11 @@
-/* What apply costs on one core: one-message reports over 256 mailboxes, and random dictionary sets of 32 + 256 bytes.
+/* Measures the cost of apply on one core. The workloads are one-message reports over 256 mailboxes,
+ * and random dictionary sets of 32 + 256 bytes.
  *
  *     bench_apply [COMMANDS] [COMMANDS A COMMIT] [MAILBOXES]
  *
- * One command an entry, prepared beforehand, a commit each so many, a checkpoint each 32 MB of freed or allocated
- * pages (its sync included). Prints commands a second and microseconds a command. */
+ * Each entry holds one command and is prepared beforehand. The store commits after the given number
+ * of commands. It makes a checkpoint after every 32 MB of freed or allocated pages, and the time
+ * includes that sync. The program prints commands per second and microseconds per command. */
 #include "tests/unit/storage/store_rig.h"
 
 #include <time.h>

@@ -1,12 +1,17 @@
-/* Closed-loop load on a running cluster, through the product's own client engine: one command a frame, over a few mTLS connections.
+/* Closed-loop load on a running cluster, through the product's own client engine. The program sends
+ * one command per frame over a few mTLS connections.
  *
- *   bench_load --node HOST:PORT --ca F --cert F --key F --op report|dict|get --clients 256 --connections 4 --seconds 5
+ *   bench_load --node HOST:PORT --ca F --cert F --key F --op report|dict|get
+ *              --clients 256 --connections 4 --seconds 5
  *              [--warm 1] [--mailboxes 256] [--keys 100000] [--value 256] [--tag T] [--pids 1,2,3]
  *
- * report: each client reports one new message a command, into any mailbox of its connection; each mailbox belongs to one connection,
- * so that its reports arrive in order. dict: SET of a random 32-byte key. Values are incompressible.
- * One line: rate, p50, p99, errors, and the CPU of the servers and of this client per operation. The users bench00 to bench15 must
- * have been assigned; their leases are taken here. */
+ * With `report`, each command reports one new message in any mailbox of the client's connection.
+ * Each mailbox belongs to one connection, so that its reports arrive in order. With `dict`, each
+ * command is a SET of a random 32-byte key. Values are incompressible.
+ *
+ * The program prints one line: rate, p50, p99, errors, and the CPU time per operation of the
+ * servers and of this client. The users bench00 to bench15 must be assigned already. The program
+ * takes their leases. */
 #include <errno.h>
 #include <getopt.h>
 #include <netdb.h>

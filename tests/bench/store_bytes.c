@@ -1,14 +1,23 @@
-/* Where the bytes of a stopped node's store go: its tables, their pages, and the parts of a message row.
+/* Shows how a node's store uses its bytes: the tables, their pages, and the parts of a message row.
  *
- *   store_bytes DIRECTORY     of one environment (<data>/shards/<shard>/<environment>); nothing in it is changed
+ *   store_bytes DIRECTORY
  *
- * The node must be stopped: the newest of the two meta pages is read without a lock. One line each, values in bytes:
- *   file size=... allocated=... used=... free=...     used: pages that a table holds; free: pages that the next commits will use
- *   table NAME rows=... branch=... leaf=... overflow=... key=... value=... node=... fill=...    node: LMDB's head and pointer of a
- *         row (10); fill: percent of the table's leaf pages that rows take
- *   message rows=... fixed=... guid=... hash=... keywords=... key=... node=... slack=...        sums over all messages; slack: of the
- *         leaf pages, what holds no row (page heads, halves left by splits), with the branch pages above them
- * Exit: 0, or 1 when the environment cannot be read. */
+ * DIRECTORY is one environment (<data>/shards/<shard>/<environment>). The program changes nothing
+ * in it. The node must be stopped, because the program reads the newer of the two meta pages
+ * without a lock. The output has these lines, with values in bytes:
+ *
+ *   file size=... allocated=... used=... free=...
+ *       used: pages that a table holds
+ *       free: pages that the next commits will use
+ *   table NAME rows=... branch=... leaf=... overflow=... key=... value=... node=... fill=...
+ *       node: LMDB's header and pointer of a row (10)
+ *       fill: the percentage of the table's leaf pages that rows take
+ *   message rows=... fixed=... guid=... hash=... keywords=... key=... node=... slack=...
+ *       The values are sums over all messages.
+ *       slack: the space in leaf pages that holds no row (page headers, halves left by splits),
+ *       plus the branch pages above them
+ *
+ * The exit code is 0, or 1 when the environment cannot be read. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

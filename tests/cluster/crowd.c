@@ -8,10 +8,12 @@
  *   slow       begins a handshake with one byte a second
  *   silent     says nothing
  *   idle       a client that has greeted and asks nothing
- *   greedy     a client that asks 60 times for the dictionary `prefs` of user alice, and reads nothing
+ *   greedy     a client that asks 60 times for the dictionary `prefs` of user alice, and reads
+ *              nothing
  *
- * Whoever is turned away comes again at once. The connections come from N addresses, one after the
- * other, beginning with --first (127.9.0.1). Prints what became of them, and ends with 0. */
+ * A client that is turned away connects again at once. The connections come from N consecutive
+ * addresses, beginning with --first (127.9.0.1). The program prints what became of the connections
+ * and exits with 0. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>

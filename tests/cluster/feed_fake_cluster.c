@@ -1,16 +1,31 @@
-/* A cluster as the feed sees it, small enough to be believed: reports are applied to a plain model in memory, by the rules of the
- * wire (cursor, lease, pages), and every rule the feed must keep is checked. It can be told to misbehave as a real one may.
+/* A fake cluster for the feed, small enough to be trusted. It applies reports to a plain model in
+ * memory and follows the rules of the protocol (cursor, lease, pages). It checks every rule that
+ * the feed must keep. Options make it misbehave as a real cluster may.
  *
  *   feed_fake_cluster SOCKET DUMP PORT CERTIFICATES [option=value...]
- *                                             listens for feeds on 127.0.0.1:PORT, as the node of CERTIFICATES/fake.crt;
- *                                             SIGUSR1: writes the model to DUMP (via DUMP.new and rename)
- *   feed_fake_cluster touch SOCKET USER       sends a hint
+ *       Listens for feeds on 127.0.0.1:PORT, as the node of CERTIFICATES/fake.crt.
+ *       On SIGUSR1 it writes the model to DUMP (via DUMP.new and rename).
+ *   feed_fake_cluster touch SOCKET USER
+ *       Sends a hint.
  *
- * Options, all chances in a thousand per command: lose_answer (applied, then the connection ends), lose_question (the connection ends
- * before it is applied), refuse (NO_LEADER), unknown_applied, unknown_not (outcome unknown; applied or not), resync (spurious RESYNC),
- * stale (the lease is taken away), removals=N (a page takes away at most N rows and ends early, as storage does), too_big=N
- * (a page of more messages than N is TOO_BIG), assigned=PREFIX (only these users have a shard), seed=N, slow_ms=N (each report).
- * The dump: one line a mailbox and one a message, tab-separated, sorted. Exit code 1 with "VIOLATION ..." when the feed breaks a rule. */
+ * These options are chances in a thousand per command:
+ *   lose_answer      the command is applied, then the connection ends
+ *   lose_question    the connection ends before the command is applied
+ *   refuse           the answer is NO_LEADER
+ *   unknown_applied  the outcome is unknown, and the command is applied
+ *   unknown_not      the outcome is unknown, and the command is not applied
+ *   resync           the answer is a spurious RESYNC
+ *   stale            the lease is taken away
+ *
+ * The other options:
+ *   removals=N       a page removes at most N rows and ends early, as in storage
+ *   too_big=N        a page of more than N messages is TOO_BIG
+ *   assigned=PREFIX  only these users have a shard
+ *   seed=N           the random seed
+ *   slow_ms=N        the delay of each report
+ *
+ * The dump has one line per mailbox and one per message, tab-separated and sorted. When the feed
+ * breaks a rule, the program prints "VIOLATION ..." and exits with 1. */
 #include "tests/cluster/feed_fake_model.h"
 
 /* ---- frames ---- */

@@ -1,5 +1,6 @@
-/* The plain model of feed_fake_cluster.c: boxes, rows and leases in memory, the rules of the wire that a report must keep, and the
- * chances by which the cluster misbehaves. Included once, by that program. */
+/* The plain model of feed_fake_cluster.c. It keeps mailboxes, rows and leases in memory. It also
+ * holds the protocol rules that a report must keep, and the chances that the cluster misbehaves.
+ * Only that program includes this file, once. */
 #ifndef MQ_TESTS_CLUSTER_FEED_FAKE_MODEL_H
 #define MQ_TESTS_CLUSTER_FEED_FAKE_MODEL_H
 
@@ -189,7 +190,8 @@ static void row_put(struct box *b, const Mq__Message *m)
     snprintf(r->guid, sizeof(r->guid), "%.*s", (int)m->guid.len, (const char *)m->guid.data);
 }
 
-/* Rows of [first, last] that the page does not list (full) are gone; at most `removals`. Returns where the page ended. */
+/* Removes the rows of [first, last] that the page does not list (in a full report), but at most
+ * `removals`. Returns where the page ended. */
 static uint32_t remove_range(struct box *b, const Mq__Report *c, uint32_t first, uint32_t last,
                              uint64_t *removals_left)
 {

@@ -1,4 +1,5 @@
-/* hold_lock FILE: takes a write lock (fcntl) on the whole file, says "held", and keeps it until it is killed: what a hung imap does. */
+/* hold_lock FILE: imitates a hung imap process. It takes a write lock (fcntl) on the whole file,
+ * prints "held", and keeps the lock until it is killed. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>

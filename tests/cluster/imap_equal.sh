@@ -1,11 +1,18 @@
 #!/bin/bash
-# imap_equal.sh BUILD LAYOUT OPS MODE DIR: random IMAP operations against a Dovecot in Beijing, mailfeed beside it, and a cluster; at rest the
-# nodes of the other site hold what doveadm says.
+# imap_equal.sh BUILD LAYOUT OPS MODE DIR: runs random IMAP operations against a Dovecot in Beijing,
+# with mailfeed and a cluster. At rest, the nodes of the other site must hold what doveadm reports.
 #
-# MODE plain: Dovecot's event exporter says who has changed, a sweep each 10 s; nohints: a sweep a second and nothing else; killed: so
-# too, and feed and nodes are killed with -9 at random and come back. Chance from MQ_SEED; PAUSE_MS: between two operations, 30 on average;
-# MQ_MAIL_TMP: where the mail is, /tmp. Prints what was done and how many full synchronisations there were; exit 0 only if all was
-# equal, digests too, and there were no more of them than mailboxes ever made + changes of UIDVALIDITY.
+# MODE is one of:
+#   plain     Dovecot's event exporter reports which user has changed. The feed sweeps every 10 s.
+#   nohints   The feed sweeps every second and gets no hints.
+#   killed    Like nohints, but the feed and the nodes get kill -9 at random and start again.
+#
+# MQ_SEED is the random seed. PAUSE_MS is the pause between two operations (default: 30 on average).
+# MQ_MAIL_TMP is the directory for the mail (default /tmp).
+#
+# The script prints what it did and the number of full synchronisations. That number must not exceed
+# the mailboxes ever created plus the changes of UIDVALIDITY. The script exits with 0 only if this
+# holds and all data and digests are equal.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 2
 export LC_ALL=C
@@ -34,7 +41,7 @@ fail() {
 }
 pause() { sleep "$(awk -v r="$RANDOM" -v a="$1" -v b="$2" 'BEGIN {printf "%.2f", a + (b - a) * r / 32768}')"; }
 
-# The feed's pid is in a file: whoever kills it and starts it again is another process of this script.
+# The feed's pid is in a file, because another process of this script kills and restarts the feed.
 start_feed() {
     MQ_LOG_TIME=1 "$CLUSTER_BIN/mailfeed" "$DIR/feed.conf" >>"$DIR/feed.log" 2>&1 </dev/null &
     echo $! >"$DIR/feed.pid"
@@ -90,7 +97,7 @@ kill_at_random() {
     done
 }
 
-# ---- a cluster, a Dovecot, a certificate for this mail host -----------------------------------------------------
+# ---- a cluster, a Dovecot, a certificate for this mail host --------------------------------------
 
 case $LAYOUT in five) shard=mail-beijing others='sh1 sh2' ;; *) shard=mail others=sh1 ;; esac
 mkdir -p "$DIR"
@@ -107,7 +114,7 @@ done
 write_feed_conf
 start_feed
 
-# ---- the run ----------------------------------------------------------------------------------------------------
+# ---- the run -------------------------------------------------------------------------------------
 
 if [[ $MODE == killed ]]; then
     kill_at_random &

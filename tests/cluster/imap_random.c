@@ -1,13 +1,19 @@
-/* Random IMAP operations from one seed against a Dovecot of its own: what users and their clients do, and what an administrator does to
- * UIDVALIDITY. It judges nothing: whoever compares afterwards does.
+/* Runs random IMAP operations from one seed against a dedicated Dovecot. It acts like users and
+ * their clients, and like an administrator who changes UIDVALIDITY. It checks nothing: the caller
+ * compares the results afterwards.
  *
- *   imap_random --port P [--config DOVECOT_CONF] --seed N --ops 1000 [--pause-ms 30] [--password secret] USER...
+ *   imap_random --port P [--config DOVECOT_CONF] --seed N --ops 1000 [--pause-ms 30]
+ *               [--password secret] USER...
  *
- * Two connections a user, in turn at random, each with whatever mailbox it selected last. Operations: append (flags, keywords, dates),
- * store, expunge, copy, move, create, rename (children follow), delete, subscribe, unsubscribe, and UIDVALIDITY by `doveadm mailbox
- * update` (not without --config). What the server refuses counts as done and refused: two clients are in each other's way as real ones are.
- * One line at the end: how many of each were done; `mailboxes` is how many were ever made (INBOX included), `uidvalidity` how many
- * changes. Exit 0: all operations were done; 2: no connection. */
+ * Each user has two connections, which take turns at random. Each connection keeps the mailbox that
+ * it selected last. The operations are append (flags, keywords, dates), store, expunge, copy, move,
+ * create, rename (children follow), delete, subscribe and unsubscribe. With --config, the program
+ * also changes UIDVALIDITY by `doveadm mailbox update`. An operation that the server refuses counts
+ * as done and as refused: two clients get in each other's way, as real ones do.
+ *
+ * The last line counts the operations of each kind. `mailboxes` counts all mailboxes ever made
+ * (INBOX included), and `uidvalidity` counts the changes. The exit code is 0 when all operations
+ * were done, and 2 when there is no connection. */
 #include <arpa/inet.h>
 #include <getopt.h>
 #include <netinet/in.h>
@@ -102,7 +108,8 @@ static bool read_line(struct session *s, char line[LINE_BYTES])
     return s->stream != NULL && fgets(line, LINE_BYTES, s->stream) != NULL;
 }
 
-/* Sends one command and reads to its answer; each untagged line goes to `each`. False: refused, or the connection is gone. */
+/* Sends one command and reads up to its answer. Each untagged line goes to `each`. Returns false if
+ * the server refused the command or the connection is gone. */
 static bool __attribute__((format(printf, 3, 4)))
 command(struct session *s, void (*each)(struct session *s, char *line), const char *format, ...)
 {
@@ -164,7 +171,8 @@ static struct session *session_of(struct user *u)
 
 /* ---- names ---- */
 
-/* `* LIST (flags) "/" name`: the name as it comes, quoted when it is not. Those that cannot be selected are left out. */
+/* Parses `* LIST (flags) "/" name`. Keeps the name as it comes, and adds quotes if it has none.
+ * Skips mailboxes that cannot be selected. */
 static void take_list(struct session *s, char *line)
 {
     (void)s;

@@ -1,22 +1,32 @@
-/* Writes to a cluster that is being killed, keeps a ledger of every answer, and compares it with what is there in the end.
+/* Writes to a cluster whose nodes are being killed, and keeps a ledger of every answer. In the end
+ * it compares the ledger with the cluster's data.
  *
- *   ledger --nodes H:P,H:P --ca F --cert F --key F --users U,U [--seconds 120] [--rate 1500] [--workers 96] [--links 10]
- *          [--seed N] [--state FILE] [--least N]
+ *   ledger --nodes H:P,H:P --ca F --cert F --key F --users U,U [--seconds 120] [--rate 1500]
+ *          [--workers 96] [--links 10] [--seed N] [--state FILE] [--least N]
  *
- * Each worker has one write under way, no faster in all than --rate. Two of three are unique keys: one transaction that sets a key
- * never used before and adds one to the worker's tally, sent once and never again. Some of those also add to a number that is
- * missing, and so must be refused as a whole. One of three is an increment of a shared counter in a session of the worker's own:
- * while its outcome is unknown it is sent again, with the same sequence, by the next connection, so to any node.
- * When the time is over all are brought to an end (the cluster must be whole by then), and everything is read:
+ * Each worker has one write under way. All workers together write no faster than --rate.
  *
- *   acknowledged keys are present, once, with their value; refused ones are absent; a key of unknown outcome is there or not,
- *   and each worker's tally is the number of its keys, so none was applied twice
- *   each counter is the sum of its acknowledged increments; its answers, in order, leave no gap: each one added its delta to
- *   the answer before it, so every increment was applied once and answered truly
+ * Two writes in three are unique keys. One transaction sets a key that was never used before and
+ * adds one to the worker's tally. The worker sends it only once. Some of these transactions also
+ * add to a number that is missing, so the cluster must refuse them as a whole.
  *
- * SIGTERM ends the writing before its time. --state FILE is rewritten twice a second, for the
- * script that kills. Exit 0: nothing was violated, and --least writes a second were acknowledged,
- * outages included. */
+ * One write in three increments a shared counter, in the worker's own session. While the outcome is
+ * unknown, the worker sends it again with the same sequence. It uses the next connection, so the
+ * write may reach any node.
+ *
+ * When the time is over, the program finishes all writes (the cluster must be whole by then). Then
+ * it reads everything and checks:
+ *
+ *   - Acknowledged keys are present, once, with their value. Refused keys are absent. A key of
+ *     unknown outcome may be present or absent.
+ *   - Each worker's tally is the number of its keys, so no transaction was applied twice.
+ *   - Each counter is the sum of its acknowledged increments.
+ *   - The answers for a counter, in order, leave no gap: each adds its delta to the one before.
+ *     So every increment was applied once and answered correctly.
+ *
+ * SIGTERM ends the writing early. The program rewrites --state FILE twice a second, for the script
+ * that kills the nodes. Exit code 0 means that nothing was violated and that --least writes per
+ * second were acknowledged, outages included. */
 #include <getopt.h>
 #include <signal.h>
 #include <stdio.h>
@@ -509,7 +519,8 @@ static void see(const Mq__DictEntry *e)
     }
 }
 
-/* One page behind `after`; false when the user's entries have ended. Tries again for a minute: reading changes nothing. */
+/* Reads the page that follows `after`. Returns false when the user has no more entries. Retries for
+ * a minute, which is safe because a read changes nothing. */
 static bool read_page(unsigned user, struct buffer *after)
 {
     static struct load_answer a;

@@ -1,14 +1,18 @@
 #!/bin/bash
-# ledger.sh BUILD SECONDS EVENTS ALL LEAST DIR: five processes (2 + 2 + a witness) under tests/cluster/ledger, and kill -9.
+# ledger.sh BUILD SECONDS EVENTS ALL LEAST DIR: runs tests/cluster/ledger against five processes
+# (2 + 2 + a witness) and kills them with kill -9.
 #
-# EVENTS kills, evenly spread: in turn the leader of one mail shard, the leader of the other, a follower; ALL of the events
-# kill all five at once. Whatever was killed comes back half a second to a second and a half later. Then every node is brought back, the ledger is
-# compared with what is there, and all copies are compared by digest, computed anew. Chance from MQ_SEED.
-# Prints what it did; exit 0 only if everything held.
+# The script spreads EVENTS kills evenly over the run. They hit in turn the leader of one mail
+# shard, the leader of the other, and a follower. ALL is the number of events that kill all five
+# nodes at once. A killed node starts again after 0.5 to 1.5 seconds.
+#
+# At the end the script brings every node back and compares the ledger with the stored data. It also
+# compares all copies by newly computed digests. MQ_SEED is the random seed. The script prints what
+# it did, and exits with 0 only if every check passed.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 2
 export LC_ALL=C
-[[ $# -eq 6 ]] || { sed -n '2,3s/^# *//p' "$0"; exit 2; }
+[[ $# -eq 6 ]] || { sed -n '2,4s/^# *//p' "$0"; exit 2; }
 BUILD=$1 SECONDS_LOAD=$2 EVENTS=$3 ALL=$4 LEAST=$5 DIR=$6
 CLUSTER_BIN=$BUILD/bin
 source tests/lib/cluster.sh

@@ -1,23 +1,32 @@
-/* TCP links that can be cut, slowed and made one-way, for tests of real processes on one machine and in containers.
+/* TCP links that can be cut, slowed and made one-way, for tests of real processes on one machine
+ * and in containers.
  *
- *   linkproxy --control FIFO [--listen ADDRESS] [--delay MS] NAME=LISTEN_PORT:TARGET_HOST:TARGET_PORT ...
+ *   linkproxy --control FIFO [--listen ADDRESS] [--delay MS]
+ *             NAME=LISTEN_PORT:TARGET_HOST:TARGET_PORT ...
  *
- * --listen is 127.0.0.1 if not given; --delay is what each link has from the start and goes back to. A target that is no number is
- * looked up again every second: a container that is started again may have another address.
+ * --listen defaults to 127.0.0.1. --delay is the delay that each link starts with and returns to.
+ * The proxy looks up a target that is not numeric every second, because a restarted container may
+ * have another address.
  *
- * Lines written into the FIFO (made if missing), one command each, NAME * meaning all:
- *   NAME cut        connections are reset, new ones are refused (accepted and reset)
- *   NAME silent     bytes of both directions are swallowed, and the end of a connection too: what a pulled cable looks like
- *   NAME forward-silent | backward-silent      only what the dialler sends, or only what it gets,
- * is swallowed
- *   NAME delay MS   each piece waits that long, both ways
- *   NAME drop PERCENT   of the pieces are lost and come 200 ms later, after those that TCP would hold back with them
- *   NAME rate BYTES a second, both ways together
- *   NAME heal       back to the link it was at the start; connections that were silent are reset (their streams
- * have holes)
- *   NAME forget     heal, as by a firewall that has lost its memory: nobody hears that the connections it had are dead
+ * The proxy creates the FIFO if it is missing, and reads one command per line from it. The NAME *
+ * means all links.
+ *
+ *   NAME cut              Resets the connections and refuses new ones (accepts and resets them).
+ *   NAME silent           Swallows the bytes of both directions, and the end of a connection too.
+ *                         This looks like a pulled cable.
+ *   NAME forward-silent   Swallows only what the dialler sends.
+ *   NAME backward-silent  Swallows only what the dialler would receive.
+ *   NAME delay MS         Delays each piece that long, both ways.
+ *   NAME drop PERCENT     Loses that share of the pieces. They arrive 200 ms later, and hold back
+ *                         other pieces as TCP would.
+ *   NAME rate BYTES       Limits the bytes per second, both ways together.
+ *   NAME heal             Restores the link as it was at the start. Resets the connections that
+ *                         were silent, because their streams have holes.
+ *   NAME forget           Heals like a firewall that has lost its state: neither end learns that
+ *                         the old connections are dead.
  *   quit
- * Prints "ready" when it listens. */
+ *
+ * The proxy prints "ready" when it listens. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,12 @@
-/* Samples the anonymous memory of processes until SIGTERM or until they are gone, and says the most it saw.
+/* Samples the anonymous memory of processes until SIGTERM or until they are gone, and reports the
+ * maximum.
  *
  *   memwatch [--interval MS] PID...
  *
- * One line a process at the end: pid, samples, RssAnon at the first sample, the most, and VmHWM (which counts mapped files too), in
- * KiB. RssAnon of the kernel is kept per CPU and may be off by some dozen pages. A process that is not there yet or any more is
- * passed over; exit 1 when one was never seen. */
+ * At the end it prints one line per process: pid, samples, the first RssAnon, the highest RssAnon,
+ * and VmHWM (which counts mapped files too). Sizes are in KiB. The kernel keeps RssAnon per CPU, so
+ * it may be off by some dozen pages. A sample skips a process that does not exist at that moment.
+ * The exit code is 1 when a process was never seen. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,13 @@
 #!/bin/bash
-# queue_equal.sh MESSAGES: a private Postfix (two instances), mailfeed, and a cluster of three nodes. Deferrals, holds, releases, requeues,
-# deletes, expiries, bounces, and a postqueue whose output is cut at random: nothing that lives is ever closed, and at the end the items
-# in the queue are Postfix' and those that left it ended as its log says.
-# Ends with one line of figures, or with a line that begins with FAILED. Wants CLUSTER_BIN, MQ_TMP, MQ_SEED; see tests/suites/queue.sh.
+# queue_equal.sh MESSAGES: runs a private Postfix (two instances), mailfeed and a cluster of three
+# nodes. It causes deferrals, holds, releases, requeues, deletes, expiries and bounces, and it
+# truncates postqueue's output at random.
+#
+# No item may ever be closed while it is still queued. At the end, the cluster's queued items must
+# equal those of Postfix. Each item that left the queue must have the outcome in Postfix's log.
+#
+# The script ends with one line of figures, or with a line that begins with FAILED. It needs
+# CLUSTER_BIN, MQ_TMP and MQ_SEED; see tests/suites/queue.sh.
 set -uo pipefail
 export LC_ALL=C
 . tests/lib/cluster.sh
@@ -31,7 +36,7 @@ bad() {
     finish 1
 }
 
-# ---- what Postfix says -----------------------------------------------------------------------------------------------------------
+# ---- what Postfix says ---------------------------------------------------------------------------
 
 both() { local i; for i in a b; do "$@" "$D/$i"; done; }
 listing_() { postqueue -c "$1/etc" -j; }
@@ -82,7 +87,7 @@ none_closed_that_lives() {
     [[ ! -s $D/both.ids ]] || bad "$1: closed and alive: $(head -n 3 "$D/both.ids" | tr '\n' ' ')"
 }
 
-# ---- what happens ----------------------------------------------------------------------------------------------------------------
+# ---- what happens --------------------------------------------------------------------------------
 
 some_ids() { postfix_ids "$1" "$2" | shuf -n "$3" --random-source=<(yes "$RANDOM"); }
 round() { # INSTANCE COUNT
@@ -172,7 +177,7 @@ for i in a b; do # some of those that waited long are delivered, others bounce
 done
 for i in a b; do postfix_wait_idle "$D/$i" 60 || bad "mail is still under way"; done
 
-# ---- at the end ------------------------------------------------------------------------------------------------------------------
+# ---- at the end ----------------------------------------------------------------------------------
 
 until=$((SECONDS + 60))
 while :; do

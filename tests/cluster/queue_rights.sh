@@ -1,6 +1,7 @@
 #!/bin/bash
-# queue_rights: the feed's user reads a queue with the groups that packaging/sysusers.d gives it, and without them it does not: under
-# NoNewPrivileges= postqueue's set-group-id is void. Ends with 77 where there is no Postfix or no root.
+# queue_rights: the feed's user can read a queue only with the groups that packaging/sysusers.d
+# gives it. The reason is that NoNewPrivileges= disables postqueue's set-group-id bit. The script
+# exits with 77 without Postfix or without root.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 2
 . tests/lib/postfix.sh

@@ -1,9 +1,12 @@
 #!/bin/bash
-# queue_said.sh: a Postfix that is nothing but programs that say what they are told, and a cluster. Wants CLUSTER_BIN, MQ_TMP; ends with one
-# line of figures, or one that begins with FAILED.
+# queue_said.sh: runs a cluster and a fake Postfix, whose programs only print prepared output. It
+# needs CLUSTER_BIN and MQ_TMP. It ends with one line of figures, or with a line that begins with
+# FAILED.
 #
-#   queue_said.sh many COUNT   a queue of COUNT items: what the first sweep, one at rest, and a feed that starts anew cost in time and memory
-#   queue_said.sh journal      instances by postmulti, the log by journalctl that ends, goes on behind a cursor, and says how items ended
+#   queue_said.sh many COUNT   measures time and memory with a queue of COUNT items: for the first
+#                              sweep, for a sweep at rest, and for a restarted feed
+#   queue_said.sh journal      takes the instances from postmulti and the items' outcomes from
+#                              journalctl, which exits and must resume after a cursor
 set -uo pipefail
 export LC_ALL=C
 . tests/lib/cluster.sh
@@ -108,7 +111,8 @@ entry() { # CURSOR TAG TEXT [SECONDS after the arrival]: as journalctl says it
     printf '{"__CURSOR":"%s","__REALTIME_TIMESTAMP":"%s000000","SYSLOG_FACILITY":"2","SYSLOG_IDENTIFIER":"postfix/%s","MESSAGE":"%s"}\n' "$1" "$((ARRIVAL + ${4:-50}))" "$2" "$3" >>"$D/journal"
 }
 journal() {
-    # Its arguments are kept; it follows a file, from behind the cursor it was given, and ends now and then as journalctl may.
+    # The fake journalctl records its arguments and follows a file, starting after the given cursor.
+    # It exits now and then, as the real one may.
     cat >"$D/journalctl" <<'FAKE'
 #!/bin/bash
 cd "$(dirname "$0")" || exit 1

@@ -1,10 +1,11 @@
-/* Every request of docs/security.md to a real cluster, with real certificates: refused as DENIED
- * exactly where the document says no.
+/* Sends every request of docs/security.md to a real cluster, with real certificates. The cluster
+ * must answer DENIED exactly where the document says no.
  *
  *   rights_matrix NODES CA CERTIFICATES DOCUMENT
  *
- * CERTIFICATES has mx1, viewer, operator and admin (.crt, .key). The user anna is assigned. Prints a
- * line for each certificate: its name, how many requests it sent, and how many were denied. */
+ * CERTIFICATES has mx1, viewer, operator and admin (.crt, .key). The user anna is assigned. The
+ * program prints a line for each certificate: its name, how many requests it sent, and how many
+ * were denied. */
 #include "tests/lib/rights_table.h"
 
 #include "tests/lib/load_client.h"

@@ -1,7 +1,10 @@
-/* What a snapshot is for: each shard of the file becomes a store again, as a node's would, and its digest is computed anew from every
- * stored pair.
+/* Checks that a snapshot can be restored. Each shard of the file becomes a store again, as on a
+ * node. The program then recomputes the shard's digest from every stored pair.
  *
- *   snapshot_install FILE DIR     one line a shard: name, index, digest; exit 1 when one does not become a store of that digest */
+ *   snapshot_install FILE DIR
+ *
+ * It prints one line per shard: name, index, digest. The exit code is 1 when a shard does not
+ * become a store with that digest. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

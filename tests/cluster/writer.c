@@ -1,13 +1,24 @@
 /* A writer of dictionary entries, for demos and proofs that look at a cluster from outside.
  *
- *   writer --nodes H:P,H:P --ca F --cert F --key F --user U [--links 2] [--name N] [--value 200] [--state FILE]
- *          --rate 1000 [--seconds S]      one write each 1/rate s whatever becomes of those before it, until S or SIGTERM
- *          --rate 1000 --read             the same, but each reads the current value of such an entry
- *          --fill N [--ops 100] [--depth 16]   N entries, in transactions of --ops, as fast as --depth of them under way go
+ *   writer --nodes H:P,H:P --ca F --cert F --key F --user U [--links 2] [--name N] [--value 200]
+ *          [--state FILE]
  *
- * One line at the end (key=value, times in ms): acknowledged, refused, unknown, longest gap between two acknowledgements and when it
- * began, fewest acknowledgements in any full second, latencies. With --rate nothing is sent twice; with --fill what is refused or
- * unknown is sent again until it is there. Exit 0: something was acknowledged; with --fill, everything. */
+ * and one of these modes:
+ *
+ *   --rate 1000 [--seconds S]
+ *       Sends one write every 1/rate s, whatever becomes of earlier ones, until S or SIGTERM.
+ *   --rate 1000 --read
+ *       The same, but each request reads the current value of such an entry.
+ *   --fill N [--ops 100] [--depth 16]
+ *       Writes N entries as fast as it can, in transactions of --ops, with --depth under way.
+ *
+ * At the end it prints one line (key=value, times in ms). The line counts acknowledged, refused and
+ * unknown requests. It also gives the longest gap between two acknowledgements and its start, the
+ * fewest acknowledgements in any full second, and the latencies.
+ *
+ * With --rate the writer sends nothing twice. With --fill it repeats a refused or unknown write
+ * until the entries are there. Exit code 0 means that something was acknowledged; with --fill, that
+ * everything was. */
 #include <getopt.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
-/* clusterctl with a caller of ours: what the nodes answer is the target's, which has caller_call, caller_dial and caller_now_ms. These
- * functions stand in place of ctl/caller.c and ctl/time_limit.c; the rest is the program's own. */
+/* Runs clusterctl with a fake caller. The fuzz target decides what the nodes answer: it defines
+ * caller_call, caller_dial and caller_now_ms. These functions replace ctl/caller.c and
+ * ctl/time_limit.c. The rest is the real program. */
 #ifndef MQ_TESTS_ASKED_NODE_H
 #define MQ_TESTS_ASKED_NODE_H
 
@@ -22,7 +23,8 @@ struct caller {
 
 static struct caller asked;
 
-/* A screen of thousands of rows grows piece by piece: what it leaves behind must not count as used. */
+/* A screen of thousands of rows grows piece by piece. The memory that it frees on the way must not
+ * count as used. */
 const char *__asan_default_options(void);
 const char *__asan_default_options(void)
 {

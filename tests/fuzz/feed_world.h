@@ -157,7 +157,7 @@ static void world_open(const uint8_t *in, size_t size)
     world_connect();
 }
 
-/* What is closing closes; nothing else happens. */
+/* Lets closing handles finish. Nothing else happens. */
 static void world_turn(void)
 {
     uv_prepare_stop(&world.uplink.flush);
@@ -182,7 +182,8 @@ static void world_later(uint8_t how)
     client_tick(&world.uplink.client, uv_now(&world.loop));
 }
 
-/* An answer to the question under way: u8 kind as in fuzz_answer.c, but 00..1f: one that fits; e0..ff: the connection ends. */
+/* Answers the question under way. The u8 kind is as in fuzz_answer.c, with two exceptions: 00..1f
+ * gives an answer that fits, and e0..ff ends the connection. */
 static void world_answer(const struct client_request *asked)
 {
     struct source *s = &world.source;

@@ -1,9 +1,14 @@
-/* Any requests of anybody who may ask: each gets one answer, which decodes, and nobody changes anything whose certificate may not.
+/* Fuzzes the requests of anyone who may ask. Each request gets one answer, and that answer decodes.
+ * A request changes nothing unless its certificate allows that.
  *
- *   input: u8 who (low 3 bits: a host, operators of three roles, or node 2, which forwards); then steps: u8 what, u16 size, bytes. What,
- *   its low 4 bits: below 10 a request with so numbered an operation and these bytes (bit 4: of user "ada", bit 5: of the directory,
- *   bit 6: many of them at once); then time passes (bit 4: over each deadline); node 2 says that it leads; it answers (bytes: payload;
- *   bit 4: refuses); the link to it ends. */
+ *   input: u8 who (low 3 bits: a host, operators of three roles, or node 2, which forwards)
+ *   then steps: u8 what, u16 size, bytes. The low 4 bits of `what` choose the step:
+ *     0..9     a request with the operation of that number and these bytes
+ *              (bit 4: of user "ada"; bit 5: of the directory; bit 6: many at once)
+ *     10, 11   time passes (bit 4: past every deadline)
+ *     12       node 2 says that it leads
+ *     13, 14   node 2 answers (bytes: the payload; bit 4: it refuses)
+ *     15       the link to node 2 ends */
 #include "node/admin/admin.h"
 #include "node/request/forward.h"
 #include "tests/fuzz/node_stand.h"

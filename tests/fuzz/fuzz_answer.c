@@ -1,14 +1,16 @@
-/* Any answers from a node, possibly a hostile one, to any command of clusterctl: the whole program runs, only its caller is ours and
- * says what the input holds. Whatever comes, the command ends with one of its exit codes, what it prints holds no control character
- * (a node must not move the cursor of who asks it), and what it prints as JSON can be read.
+/* Fuzzes the answers of a node, possibly a hostile one, to any command of clusterctl. The whole
+ * program runs, but its caller is a fake that answers from the input. The command must end with one
+ * of its exit codes. Its output must hold no control character, because a node must not move the
+ * user's cursor. Its JSON output must be readable.
  *
  *   input: u8 command, u8 options, then answers, in the order of the questions:
- *     u8 kind   0..5f: built along the descriptor (message_source.h): u8 n of 1..4, n times u8 field and its value
+ *     u8 kind   0..5f: built along the descriptor (message_source.h): u8 n of 1..4, then n times
+ *                      u8 field and its value
  *               60..7f: the same, all fields in turn
  *               80..bf: raw: u16 size, bytes
  *               c0..df: refused or unknown: u8 outcome, u8 status, text
  *               e0..ff: no answer at all: u8 status
- *   Questions that are not answered any more are not answered. */
+ *   When the input is used up, further questions get no answer. */
 #include "tests/fuzz/message_source.h"
 
 #include <jansson.h>

@@ -1,13 +1,19 @@
-/* Any commands in any committed entries, applied to a real store: what one replica stumbles over stops them all. Whatever comes, apply
- * goes on, the running digest is the recomputed one, and (for inputs that ask) a second store fed the same log in other commits has
- * the same digest. A store with a user, two stores of mail, a queue, a dictionary and a session is made once; each input begins
- * with a copy of its files.
+/* Applies any commands in any committed entries to a real store. A command that stops one replica
+ * would stop them all. Apply must go on, and the running digest must equal the recomputed one. If
+ * the input asks for a replay, a second store gets the same log in other commits and must have the
+ * same digest.
+ *
+ * The target makes one store with a user, two stores of mail, a queue, a dictionary and a session.
+ * Each input begins with a copy of its files.
  *
  *   input: u8 flags (1: replay), then steps, by their first byte
- *     00..9f   a command built along its descriptor (message_source.h) joins the batch; odd: in a session (u8 which, u8 sequence)
+ *     00..9f   a command built along its descriptor (message_source.h) joins the batch;
+ *              odd: in a session (u8 which, u8 sequence)
  *     a0..bf   raw: u8 size, bytes of the command
- *     c0..cf   u8 n of 1..15, n bytes, u16 times: so many copies of them before a built command, as one command
- *     d0..ef   the batch ends and is applied; from e0 on it is committed too; the low bits move the time
+ *     c0..cf   u8 n of 1..15, n bytes, u16 times: that many copies of the bytes before a built
+ *              command, as one command
+ *     d0..ef   the batch ends and is applied; from e0 on it is committed too;
+ *              the low bits move the time
  *     f0..f7   raw entry: u8 size, bytes of the payload
  *     f8..ff   the last built command again */
 #include <dirent.h>

@@ -1,5 +1,5 @@
-/* Any bytes as a log entry's batch of commands: what decodes is whole, its items lie inside it, and building it again gives a
- * batch with the same items. */
+/* Fuzzes the batch of commands in a log entry. A batch that decodes is whole, and its items lie
+ * inside it. Building it again gives a batch with the same items. */
 #include "proto/batch.h"
 
 #include <stdlib.h>

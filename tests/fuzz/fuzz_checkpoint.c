@@ -1,5 +1,5 @@
-/* Any bytes as the side file of a store's checkpoint. The sum is put right unless the first byte says to leave it. What is read is
- * written as it was. */
+/* Fuzzes the side file of a store's checkpoint. The target corrects the checksum unless the first
+ * byte says to leave it. A file that can be read is written back unchanged. */
 #include "storage/checkpoint.h"
 
 #include <stdlib.h>

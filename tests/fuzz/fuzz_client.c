@@ -1,6 +1,7 @@
-/* Any bytes from a node, in chunks of any size, at a client with requests in flight: each request completes exactly once, and the
- * client never reads or writes outside its buffers (the sanitizers say so). The first byte is the size of the chunks; its highest bit
- * says whether one cluster is expected and the clock runs fast. */
+/* Fuzzes the bytes that a node sends, in chunks of any size, to a client with requests in flight.
+ * Each request completes exactly once. The client never reads or writes outside its buffers (the
+ * sanitizers check that). The first byte is the size of the chunks. Its highest bit says whether
+ * the client expects one particular cluster and the clock runs fast. */
 #include "proto/client.h"
 
 #include <stdlib.h>

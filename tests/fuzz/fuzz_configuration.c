@@ -1,4 +1,5 @@
-/* Any bytes as the encoded configuration of a shard (an entry of the log, a copy's head): what decodes has one spelling, ours. */
+/* Fuzzes the encoded configuration of a shard (in a log entry or in the head of a copy). A
+ * configuration that decodes has only one encoding, the one that we write. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,6 @@
-/* Any frames from the source of a copy, over connections that break in between: the state machine is given pieces in order and within
- * the size that was announced, commits only a whole copy, and every install ends. */
+/* Fuzzes the frames from the source of a copy, over connections that break in between. The state
+ * machine gets the pieces in order and within the announced size. It commits only a whole copy.
+ * Every install ends. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,8 +1,15 @@
-/* Any requests for a copy, over connections that end at any time: what is sent is the whole image in order from where the head says, only
- * pages that exist are read, no more checkpoints stay pinned than may be parked, and each that was opened is closed in the end.
+/* Fuzzes requests for a copy, over connections that end at any time. The source sends the whole
+ * image in order, from the position that the head names. It reads only pages that exist. It keeps
+ * no more checkpoints pinned than may be parked. In the end it closes every checkpoint that it
+ * opened.
  *
- *   input: steps: u8 what, u8 size, bytes. What, its low 3 bits: a request (bytes: its header; bit 3: of an operator, from no node); the
- *   piece has left; jobs run; time passes (u64 ms); the connection ends; the host stops. */
+ *   input: steps: u8 what, u8 size, bytes. The low 3 bits of `what` choose the step:
+ *     - a request (bytes: its header; bit 3: from an operator, not from a node)
+ *     - the piece has been sent
+ *     - jobs run
+ *     - time passes (u64 ms)
+ *     - the connection ends
+ *     - the host stops */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,11 +1,14 @@
-/* Any bytes from the node that `clusterctl snapshot save` fetches a shard from. The whole program runs; its caller is ours, its socket
- * is one end of a pair, and what TLS would give is what the input holds, piece by piece. Whatever comes, the command ends, a file
- * that it says it saved can be read by `snapshot inspect`, and where it fails there is none.
+/* Fuzzes the bytes of the node from which `clusterctl snapshot save` fetches a shard. The whole
+ * program runs, with a fake caller and with one end of a socket pair. The input takes the place of
+ * the data from TLS, piece by piece. The command must end. If it reports success, `snapshot
+ * inspect` can read the file. If it fails, it leaves no file.
  *
- *   input: u8 flags (1: hangs up before it reads; 2: another node's name; 4: TLS fails with the last piece), then pieces, by their first byte:
+ *   input: u8 flags (1: hangs up before it reads; 2: another node's name; 4: TLS fails with the
+ *   last piece), then pieces, by their first byte:
  *     00..3f   raw: u8 size, bytes
  *     40..7f   a frame CopyHead, built along its descriptor (message_source.h); odd: one that fits
- *     80..bf   a frame CopyData, built so; its payload: u8 times 4096 bytes; odd: where the last one ended
+ *     80..bf   a frame CopyData, built the same way; its payload: u8 times 4096 bytes;
+ *              odd: it begins where the last one ended
  *     c0..ff   a frame: u8 kind, u8 size of its header, u8 of its payload, bytes */
 #include "tests/fuzz/asked_node.h"
 

@@ -1,5 +1,6 @@
-/* Any bytes as mailfeed's configuration file: what is accepted keeps what the rest of the feed relies on, a refusal is a sentence that
- * names the file. "@" stands for a file that is there and can be run, so that an input need not know this machine. */
+/* Fuzzes mailfeed's configuration file. An accepted file meets the conditions that the rest of the
+ * feed relies on. A refusal is a sentence that names the file. "@" stands for an existing
+ * executable file, so that an input does not depend on this machine. */
 #include "node/local/feed_config.h"
 
 #include <netinet/in.h>

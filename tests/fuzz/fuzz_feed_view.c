@@ -1,8 +1,13 @@
-/* Any words of feeds, from peers and from a feed itself: the table stays within its bounds with one word a feed, and whatever is passed on
- * from it is small enough and taken by the node that it is passed on to.
+/* Fuzzes the status reports of feeds, from peers and from a feed itself. The table stays within its
+ * bounds and holds one report per feed. Every report that the node passes on is small enough, and
+ * the receiving node accepts it.
  *
- *   input: steps: u8 what, u16 size, payload. What, its low 3 bits: FRAME_FEED of a peer; the same of many hosts (the high bits: 4 times
- *   so many), or aged; OP_FEED_STATUS of a feed; node 2 comes up; time passes (payload: u64 ms). */
+ *   input: steps: u8 what, u16 size, payload. The low 3 bits of `what` choose the step:
+ *     0, 1   FRAME_FEED from a peer
+ *     2, 3   the same for many hosts (the high bits count them in fours), or aged
+ *     4, 5   OP_FEED_STATUS from a feed
+ *     6      node 2 comes up
+ *     7      time passes (payload: u64 ms) */
 #include "node/request/feed_relay.h"
 #include "tests/fuzz/node_stand.h"
 

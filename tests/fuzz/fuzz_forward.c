@@ -1,9 +1,14 @@
-/* Any answers of the node to which clients' requests were forwarded: each request is answered once, whatever comes, is late, or comes not at
- * all; the answer decodes; and nothing is told as applied that no answer said.
+/* Fuzzes the answers of the node to which clients' requests were forwarded. The client gets one
+ * answer per request, even if that node answers late or never. The answer decodes. It says
+ * "applied" only if an answer of that node said so.
  *
- *   input: steps: u8 what, u16 size, bytes. What, its low 3 bits: a write or a query of the client (bit 3: a large one, over the bulk
- *   channel); the answer (bytes: its header; bit 3: node 3 sends it); the link ends (bit 3: bulk); time passes (bit 3: over each
- *   deadline); the leader says that it leads. */
+ *   input: steps: u8 what, u16 size, bytes. The low 3 bits of `what` choose the step:
+ *     0      a write of the client (bit 3: a large one, over the bulk channel)
+ *     1      a query of the client
+ *     2, 3   the answer (bytes: its header; bit 3: node 3 sends it)
+ *     4      the link ends (bit 3: the bulk channel)
+ *     5, 6   time passes (bit 3: past every deadline)
+ *     7      the leader says that it leads */
 #include "node/request/forward.h"
 #include "tests/fuzz/node_stand.h"
 

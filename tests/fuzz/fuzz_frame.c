@@ -1,5 +1,5 @@
-/* Any bytes through frame_decode: the sizes it reports must fit the bytes it was given, and what it accepts must encode to the
- * same bytes again. */
+/* Fuzzes frame_decode. The sizes that it reports must fit the bytes that it was given. A frame that
+ * it accepts must encode to the same bytes again. */
 #include "proto/frame.h"
 
 #include <stdlib.h>

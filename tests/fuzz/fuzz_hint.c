@@ -1,5 +1,6 @@
-/* Any bytes on the port where exporters of Dovecot's events post: requests lie inside what has come, a user is one that the feed can work
- * with, and no byte behind a request changes it. */
+/* Fuzzes the port to which Dovecot's event exporters post. Each request lies inside the received
+ * bytes. Each user name is one that the feed can work with. The bytes after a request do not change
+ * that request. */
 #include "node/feed/mailbox/hint_request.h"
 
 #include <stdlib.h>

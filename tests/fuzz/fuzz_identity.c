@@ -1,5 +1,5 @@
-/* Any bytes as the URI of a certificate: who it speaks for has a name that a founding file could have, and is written back as a URI that
- * says the same. */
+/* Fuzzes the URI of a certificate. The identity in it has a name that is valid in a founding file.
+ * Writing that identity back gives a URI with the same meaning. */
 #include <string.h>
 
 #include "base/must.h"

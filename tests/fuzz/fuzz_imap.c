@@ -1,5 +1,7 @@
-/* Any bytes from an IMAP server, in pieces of any size, through the parser and through a whole pull: no crash, no more memory
- * than the stated maxima, pages that are in order. Any bytes as a mailbox name: what decodes encodes to itself. */
+/* Feeds any bytes from an IMAP server, in pieces of any size, through the parser and through a
+ * whole pull. The code does not crash, its memory stays within the stated maxima, and the pages are
+ * in order. The target also tries the bytes as a mailbox name: a name that decodes must encode to
+ * the same bytes. */
 #include <stdlib.h>
 #include <string.h>
 

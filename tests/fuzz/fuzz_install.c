@@ -1,6 +1,9 @@
-/* Any bytes as the pages of a copy that a node installs. A store with rows, an overflow page and free pages is made once and copied;
- * the input is a list of patches to that copy. Whatever comes, install_commit() ends with a status: OK only for a state that
- * its digest names, which then opens, can be read whole and takes writes; else the directory is gone.
+/* Fuzzes the pages of a copy that a node installs. The target makes one store with rows, an
+ * overflow page and free pages, and copies it. The input is a list of patches to that copy.
+ *
+ * install_commit() must end with a status. It returns OK only for a state that matches its digest.
+ * That store then opens, can be read whole and accepts writes. After any other status the directory
+ * is gone.
  *
  *   input: patches: u8 page, u16 place in it, u8 size, bytes */
 #include <sys/stat.h>

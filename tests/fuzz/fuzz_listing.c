@@ -1,5 +1,5 @@
-/* Any bytes as the table that doveadm prints, in pieces of any size: the same rows whatever the pieces, each within its limits. The
- * first byte is the size of the pieces. */
+/* Fuzzes the table that doveadm prints, in pieces of any size. The rows do not depend on the
+ * pieces, and each row is within its limits. The first byte is the size of the pieces. */
 #include "node/feed/mailbox/listing.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* Any bytes as /proc/locks, as /proc/PID/stat and as a lock file of Dovecot: it ends, and what is found are pids and a host's name. */
+/* Tries any bytes as /proc/locks, as /proc/PID/stat and as a lock file of Dovecot. The parsers end,
+ * and they return only pids and a host name. */
 #include "node/feed/mailbox/lock_holder.h"
 
 #include <stdlib.h>

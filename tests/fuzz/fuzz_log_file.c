@@ -1,11 +1,16 @@
-/* Any position that the cluster gives back, at any log, over growth, rotation, truncation and reopening: each line that is handed out is
- * one of a file that is there, the offset never passes the end, and a position of our own is taken up where it stopped.
+/* Fuzzes the log reader with any position from the cluster and any log, over growth, rotation,
+ * truncation and reopening. Each line that the reader returns comes from an existing file. The
+ * offset never passes the end. Given a position of its own, the reader resumes where it stopped.
  *
- *   input: text up to a zero byte: the position ("$" stands for the number of the log's file, "~" for the one of its predecessor), then steps:
- *     00..3f   the log grows: u8 size, bytes     40..5f   by u8 times 1024 bytes without a line end
- *     60..7f   it is read; the low bits say how many lines are wanted
- *     80..9f   rotated: it is NAME.1 now, a new one is there      a0..af   truncated to u8 bytes
- *     b0..cf   closed, and opened at its own position             d0..df   removed
+ *   input: the position, as text up to a zero byte ("$" stands for the number of the log's file,
+ *   "~" for that of its predecessor), then steps:
+ *     00..3f   the log grows: u8 size, bytes
+ *     40..5f   the log grows by u8 times 1024 bytes without a line end
+ *     60..7f   the log is read; the low bits say how many lines are wanted
+ *     80..9f   the log is rotated: it becomes NAME.1, and a new one appears
+ *     a0..af   the log is truncated to u8 bytes
+ *     b0..cf   the reader is closed, and opened at its own position
+ *     d0..df   the log is removed
  *     e0..ff   time passes */
 #include "node/feed/queue/log_file.h"
 

@@ -1,4 +1,5 @@
-/* Any bytes as a line of a log file and as one of journalctl: no crash, and an event only with an id and texts within their bounds. */
+/* Tries any bytes as a line of a log file and as a line of journalctl. The parser does not crash.
+ * Every event has an id and texts within their bounds. */
 #include <string.h>
 
 #include "base/must.h"

@@ -1,9 +1,13 @@
-/* Any views that other nodes say of themselves: whatever they claim, this node's status of the cluster can be made of it, decodes, and
- * names every node and shard of the founding file once.
+/* Fuzzes the views that other nodes report of themselves. Whatever they claim, this node can build
+ * its cluster status from them. The status decodes, and it names every node and shard of the
+ * founding file once.
  *
- *   input: u8 of which shard the leadership is explained, and whether a limit of lag is given; then what is said:
- *   u8 by whom (low 2 bits; 3: node 2 again), as the bytes are (4), a second passes before it (8).
- *   As the bytes are: u16 size, view. Else a view built along its descriptor, about shards, nodes and roles that exist. */
+ *   input: u8: the shard whose leadership is explained, and whether a lag limit is given
+ *   then views, each beginning with a u8:
+ *     low 2 bits   the sender (3: node 2 again)
+ *     4            the view is raw: u16 size, bytes. Otherwise it is built along its descriptor,
+ *                  with shards, nodes and roles that exist.
+ *     8            a second passes before the view */
 #include "tests/fuzz/message_source.h"
 
 #include "tests/fuzz/node_stand.h"

@@ -1,8 +1,12 @@
-/* Any frames on a connection of a peer, whose certificate is somebody's: none is served before a hello that fits certificate and founding
- * file, the other side's own check of the hello that we answer with holds, and a hello on a link of ours is that of the node we dialled.
+/* Fuzzes the frames on the connection of a peer, with one of several certificates. The node serves
+ * no frame before a hello that fits the certificate and the founding file. The hello that it
+ * answers with passes the other side's check. On a link that the node dialled, it accepts a hello
+ * only from the dialled node.
  *
- *   input: u8 whose certificate (low 4 bits), over a link that we dialled to node 2 (bit 7); then frames: u8 kind, u16 size of the header,
- *   header; the payload of one is empty. What is forwarded has targets of its own. */
+ *   input: u8 whose certificate (low 4 bits), over a link that we dialled to node 2 (bit 7)
+ *   then frames: u8 kind, u16 size of the header, header. The payload is empty.
+ *
+ * Forwarded frames have fuzz targets of their own. */
 #include "node/net/greeting.h"
 #include "node/request/hint.h"
 #include "proto/peer.pb-c.h"

@@ -1,5 +1,5 @@
-/* Any bytes as the output of `postqueue -j`, in pieces of any size: no crash, items within their bounds with clean texts, and the same
- * items whatever the pieces. */
+/* Fuzzes the output of `postqueue -j`, in pieces of any size. The parser does not crash. The items
+ * are within their bounds, have clean texts, and do not depend on the pieces. */
 #include <string.h>
 
 #include "base/hash.h"

@@ -1,7 +1,10 @@
-/* Any query to a store that holds something of everything. An answer is one of those that query.h lists, can be read, and is no
- * larger than a page; nothing is written, so all inputs ask the same store.
+/* Sends any query to a store that holds some data of every kind. The answer is one that query.h
+ * lists, can be read, and is no larger than a page. A query writes nothing, so all inputs use the
+ * same store.
  *
- *   input: u8 kind: even: a query built along its descriptor (message_source.h) and the next one behind it; odd: the bytes as they are */
+ *   input: u8 kind
+ *     even: queries built along their descriptor (message_source.h), one after the other
+ *     odd: the bytes as they are */
 #include "tests/fuzz/store_of_everything.h"
 
 /* A row may be the last that still fits, and a host's queues are never parted. */
@@ -10,7 +13,8 @@
 static struct source source;
 static struct rig rig;
 
-/* What only its store has, a tombstone, keys that are listed by prefix, one that ends in its hash, a setting, closed items. */
+/* Adds data that only this target's store has: a tombstone, keys that are listed by prefix, a key
+ * that ends in its hash, a setting, and closed items. */
 static void fill_more(void)
 {
     char key[500];

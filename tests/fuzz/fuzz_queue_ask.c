@@ -1,11 +1,15 @@
-/* Any answers of the cluster, in any order and with any loss of the connection, to the questions of a queue feed: the steps of
- * node/feed/queue/queue_feed.c and their questions run as they are, in a world of ours (feed_world.h). Whatever comes, one question at most
- * is under way, the feed stops when it is told to, and what it knows stays within its bounds.
+/* Fuzzes the cluster's answers to the questions of a queue feed, in any order and with any loss of
+ * the connection. The steps of node/feed/queue/queue_feed.c and their questions run unchanged in a
+ * fake world (feed_world.h). At most one question is under way. The feed stops when it is told to.
+ * Its state stays within its bounds.
  *
  *   input: steps, by their first byte
- *     00..1f   time passes, and the feed looks what is due     20..8f   an answer, if there is a question: feed_world.h
- *     90..af   the child prints: u8 size, bytes                b0..bf   the child ends: u8 status
- *     c0..df   the child prints what it should, and ends well  e0..ff   the feed is told to stop */
+ *     00..1f   time passes, and the feed checks what is due
+ *     20..8f   an answer, if there is a question: feed_world.h
+ *     90..af   the child prints: u8 size, bytes
+ *     b0..bf   the child ends: u8 status
+ *     c0..df   the child prints what it should, and ends well
+ *     e0..ff   the feed is told to stop */
 #include "tests/fuzz/feed_world.h"
 
 #include <sys/mman.h>

@@ -1,8 +1,16 @@
-/* Any frames of linearizable reads at a leader or a follower that has reads waiting: each read ends once, on a leader never confirmed
- * without another node's word nor at an index below what was committed when it was asked, and what is kept for a peer is one read.
+/* Fuzzes the frames of linearizable reads at a leader or a follower that has reads waiting. Each
+ * read ends once. A leader never confirms a read without an acknowledgement from another node. It
+ * never confirms one below the index that was committed when the read was asked. A node keeps one
+ * read per peer.
  *
- *   input: u8 which of the three hosts; steps: u8 what, u8 size, bytes. What, its low 3 bits: FRAME_READ_ROUND, _ACK, _INDEX or _INDEX_ACK
- *   (bytes: its header; the next two bits: from which node); a read is asked for here; a turn of the loop; 60 ms pass; the leader is lost. */
+ *   input: u8 which of the three hosts
+ *   then steps: u8 what, u8 size, bytes. The low 3 bits of `what` choose the step:
+ *     0..3   FRAME_READ_ROUND, _ACK, _INDEX or _INDEX_ACK
+ *            (bytes: its header; the next two bits: from which node)
+ *     4      a read is asked for on this host
+ *     5      a turn of the loop
+ *     6      60 ms pass
+ *     7      the leader is lost */
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -67,7 +75,8 @@ static void drop_packets(void)
     }
 }
 
-/* Three hosts with a leader, all applied and durable, nothing under way; their clock stands from here on. */
+/* Starts three hosts with a leader. Everything is applied and durable, and nothing is under way.
+ * Their clock stands still from here on. */
 int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     (void)argc;

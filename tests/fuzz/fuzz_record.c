@@ -1,5 +1,5 @@
-/* Any bytes as a row of the store, of every kind (the first byte chooses): what decodes can be encoded into the room that rows have,
- * and the encoded row says the same again. */
+/* Tries any bytes as a row of the store. The first byte chooses the kind of row. A row that decodes
+ * can be encoded into the space that rows have, and the encoded row has the same meaning. */
 #include "storage/record.h"
 
 #include <stdlib.h>
@@ -12,7 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static uint8_t first[DICT_ROW_BYTES_MAX + 65536], second[DICT_ROW_BYTES_MAX + 65536];
 
-/* Bits that mean no more than yes may differ from what came in; after one turn nothing differs any more. */
+/* Bits that only mean "true" may differ from the input. After one round trip the encoding no longer
+ * changes. */
 #define ROUND(kind)                                                      \
     static void round_##kind(struct bytes b)                             \
     {                                                                    \

@@ -1,5 +1,6 @@
-/* Any bytes as one of a node's small files (identity, incarnation, acquaintances). The sum is put right, so that what lies behind it is
- * reached, unless the first byte says to leave it. What is read can be written, and is the same when read again. */
+/* Fuzzes a node's small files (identity, incarnation, acquaintances). Unless the first byte says
+ * otherwise, the target corrects the checksum, to reach the code after that check. A file that can
+ * be read can be written, and is the same when read again. */
 #include "base/hash.h"
 #include "node/data/record_file.h"
 

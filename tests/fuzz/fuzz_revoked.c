@@ -1,5 +1,5 @@
-/* Any bytes as a list of revoked certificates: it is bounded, or refused whole; what it holds is found again, with zeros before it too,
- * and nothing that is not in it. */
+/* Fuzzes the list of revoked certificates. The list stays within its bounds or is refused as a
+ * whole. A lookup finds every entry, with leading zeros too, and finds nothing else. */
 #include "proto/revoked.h"
 
 #include <string.h>

@@ -1,5 +1,6 @@
-/* Any bytes as a configuration file, through inih and a table with every type of value: what is accepted is within its limits, and
- * a refusal names the file. The same bytes as a single value with a unit. */
+/* Fuzzes a configuration file, through inih and a table with every type of value. Accepted values
+ * are within their limits, and a refusal names the file. The target also tries the same bytes as a
+ * single value with a unit. */
 #include "base/settings.h"
 
 #include <ini.h>

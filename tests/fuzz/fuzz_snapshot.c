@@ -1,5 +1,6 @@
-/* Any bytes as a snapshot's file: reading ends with a status and a sentence, and a visitor sees nothing out of order. The check
- * sum is put right unless the first byte says to leave it, so that what lies behind it is reached, too. */
+/* Fuzzes a snapshot file. Reading ends with a status and a sentence, and a visitor sees nothing out
+ * of order. Unless the first byte says otherwise, the target corrects the checksum, to reach the
+ * code after that check. */
 #include "ctl/snapshot_file.h"
 
 #include <stdio.h>
@@ -50,7 +51,8 @@ static enum status on_data(void *arg, uint64_t offset, struct bytes data, bool l
     return OK;
 }
 
-/* A file that ends with its SnapshotEnd ends with these 32 bytes of it, the sum of what is before that frame. */
+/* If the file ends with its SnapshotEnd frame, the last 32 bytes are the checksum of everything
+ * before that frame. */
 static void repair(uint8_t *file, size_t size)
 {
     struct tls_digest *sum;

@@ -1,4 +1,5 @@
-/* Any bytes as topology.ini: what clusterctl accepts can be made a founding record, and every node accepts that record. */
+/* Fuzzes topology.ini. A file that clusterctl accepts can be turned into a founding record, and
+ * every node accepts that record. */
 #include "ctl/topology.h"
 
 #include <stdlib.h>

@@ -1,12 +1,15 @@
-/* Any answers of the cluster, in any order and with any loss of the connection, to the questions of visits to one user: the steps of
- * node/feed/mailbox/visit.c, its questions and its IMAP session run as they are, in a world of ours (feed_world.h). Whatever comes, one question
- * at most is under way, each visit ends once, and the next one begins with what the roster then believes.
+/* Fuzzes the cluster's answers to the questions of visits to one user, in any order and with any
+ * loss of the connection. The steps of node/feed/mailbox/visit.c, its questions and its IMAP
+ * session run unchanged in a fake world (feed_world.h). At most one question is under way. Each
+ * visit ends once. The next visit begins with the state that the roster has then.
  *
  *   input: steps, by their first byte
- *     00..1f   time passes, and what waits for it is tried again   20..8f   an answer, if there is a question: feed_world.h
- *     90..af   the child prints: u8 size, bytes                    b0..bf   the child ends: u8 status
+ *     00..1f   time passes, and a waiting question is tried again
+ *     20..8f   an answer, if there is a question: feed_world.h
+ *     90..af   the child prints: u8 size, bytes
+ *     b0..bf   the child ends: u8 status
  *     c0..df   the child prints what it should; odd: and ends well
- *     e0..ff   the visit is told to stop, if another one was before it */
+ *     e0..ff   the visit is told to stop, unless it is the first one */
 #include "tests/fuzz/feed_world.h"
 
 #include "base/log_line.h"

@@ -1,6 +1,7 @@
-/* A protobuf message out of any bytes, along its descriptor, so that what a fuzzer changes stays well-formed and names, tokens and
- * GUIDs meet those that the store knows. Each field takes a byte or more; bytes that are over are zeros, and a zero is a field
- * that is not there. What needs bytes that are no message is the raw kind of input of each target. */
+/* Builds a protobuf message from any bytes, along its descriptor. The message stays well-formed
+ * whatever the fuzzer changes, and its names, tokens and GUIDs match those that the store knows.
+ * Each field takes one byte or more. After the end of the input all bytes are zero, and a zero
+ * means an absent field. For bytes that are not a message, each target has a raw kind of input. */
 #ifndef MQ_TESTS_MESSAGE_SOURCE_H
 #define MQ_TESTS_MESSAGE_SOURCE_H
 
@@ -166,7 +167,8 @@ static char *source_numbered(struct source *s, const char *text, uint32_t i)
     return numbered;
 }
 
-/* The same message again but for its first field: a number (a UID) is higher by i, a text ends in it. */
+/* Copies the message and changes its first field: a number (a UID) grows by i, and a text gets i as
+ * its suffix. */
 static ProtobufCMessage *source_clone(struct source *s, const ProtobufCMessage *m, uint32_t i)
 {
     const ProtobufCMessageDescriptor *d = m->descriptor;

@@ -1,5 +1,6 @@
-/* What the inputs of fuzz_apply and fuzz_query find: a founded directory that is a shard of users too, with a mailbox in two stores of two sites, a
- * mail queue, an entry of the dictionary and a session. The tokens it gave out are learnt. */
+/* The store that the inputs of fuzz_apply and fuzz_query start from. It is a founded directory that
+ * is also a shard of users. It holds a mailbox in two stores at two sites, a mail queue, a
+ * dictionary entry and a session. The message source learns the tokens that the store gave out. */
 #ifndef MQ_TESTS_STORE_OF_EVERYTHING_H
 #define MQ_TESTS_STORE_OF_EVERYTHING_H
 

@@ -6,7 +6,8 @@ mapfile -t files < <(source_files 'base proto storage raft node ctl tests' '*.c'
 [[ ${#files[@]} -gt 0 ]] || { echo "house banned: no file yet"; exit 77; }
 
 code_of "${files[@]}" | awk '
-    # calls(NAMES, FILES, EXCEPT, WHY): in files that match FILES and not EXCEPT none of NAMES is called
+    # calls(NAMES, FILES, EXCEPT, WHY): reports a call of NAMES in a file that matches FILES but not
+    # EXCEPT.
     function calls(names, where, except, why) {
         if (file ~ where && (except == "" || file !~ except) && match(text, "(^|[^A-Za-z0-9_.>])(" names ")[ \t]*\\(")) {
             call = substr(text, RSTART, RLENGTH); gsub(/[^A-Za-z0-9_]/, "", call)

@@ -1,5 +1,6 @@
 #!/bin/bash
-# .clang-format holds. Judged only by the version it was settled with (14, Debian 12's): others format differently.
+# The sources follow .clang-format. Only clang-format 14 (Debian 12) checks this: the settings were
+# made with it, and other versions format differently.
 # MQ_FORMAT_STRICT=1 turns files that differ from a report into a failure.
 source "$(dirname "$0")/lib/house.bash"
 

@@ -21,8 +21,8 @@ rules() {
         rooms["storage"] = "base proto storage"; rooms["raft"] = "base proto raft"
         rooms["node"] = "base proto storage raft node"; rooms["ctl"] = "base proto ctl"
         # node/*.h < data < net < request < admin < the node itself. The programs beside a mail
-        # server use only the lowest of these floors, and connections. Mailboxes, queues and bodies do
-        # not know each other; node/feed/*.c puts them together.
+        # server use only the lowest of these floors, and connections. Mailboxes, queues and bodies
+        # do not know each other; node/feed/*.c puts them together.
         floors["data"] = 2; floors["net"] = 3; floors["request"] = 4; floors["admin"] = 5
         floors["local"] = 7; floors["bodies"] = 8; floors["feed"] = 9; top["feed"] = 10
         # header (a regular expression) -> the files that may include it, and the rule in words

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The installer finds the mirror and key for backports in apt's configuration, in both of its formats, and takes
-# no other archive for Debian's. (What it does to a machine is shown by docs/proof.sh house/installer.)
+# The installer finds the mirror and key for backports in both formats of apt's configuration. It
+# does not mistake another archive for Debian's. `docs/proof.sh house/installer` shows what the
+# installer does to a machine.
 source "$(dirname "$0")/lib/house.bash"
 set -- # the installer looks at its own arguments
 source "$SOURCE/tools/install-deps.sh"

@@ -1,17 +1,12 @@
 #!/bin/bash
-# No function of a room has more than 70 lines between its braces, no file more than 800; a function's
-# brace has a line of its own (which is also how this finds them).
+# No function of a room has more than 70 lines between its braces, and no file has more than 800.
+# The brace of a function has its own line; this check finds functions by that.
 #
-# No line of C, Markdown or a shell comment has more than 100 columns, and no sentence there begins
-# with the words in `openings`, because its subject would name no thing. lines.txt says how many lines
-# of each file break this today. The list only shrinks: `tests/house/length.sh --lower` writes it again
-# after a file was mended, moved or split. It also solves a conflict in the list during a rebase.
-lower=''
-[[ ${1:-} != --lower ]] || { lower=1; shift; }
+# No line of C, Markdown or a shell comment has more than 100 columns. No sentence there begins with
+# the words in `openings`, because its subject would name no thing.
 source "$(dirname "$0")/lib/house.bash"
 
 openings='Of those|Whose|What is|Nobody|Read is|By the'
-list=tests/house/lines.txt
 
 mapfile -t files < <(source_files 'base proto storage raft node ctl tests' '*.c' '*.h')
 [[ ${#files[@]} -gt 0 ]] || { echo "house length: no file yet"; exit 77; }
@@ -50,30 +45,4 @@ offenders() {
         }'
 }
 
-# file -> how many, one a line. A rebase may have left both sides of a conflict: the smaller one counts.
-known() { awk '/^[^ ]+ [0-9]+$/ && (!($1 in n) || $2 < n[$1]) { n[$1] = $2 } END { for (file in n) print file, n[file] }' $list; }
-now() { offenders | cut -d: -f1 | sort | uniq -c | awk '{ print $2, $1 }'; }
-sum() { awk '{ n += $2 } END { print n + 0 }'; }
-
-if [[ -n $lower ]]; then
-    list_now=$(now)
-    [[ $(sum <<<"$list_now") -gt $(known | sum) ]] || { printf '%s\n' "$list_now" >$list; exit 0; }
-    echo "house length: $list stays as it is, because there are more such lines than before:"
-fi
-
-# Offenders that the list does not know, and files that have fewer than it says.
-lines() {
-    { [[ ! -f $list ]] || known; offenders; } | awk -v list=$list '
-        !/:/ { known[$1] = $2; next }
-        { file = $1; sub(/:.*/, "", file); n[file]++; said[file] = said[file] $0 "\n" }
-        END {
-            for (file in n) if (n[file] > known[file]) {
-                printf "%s", said[file]
-                if (known[file]) print file ":1: " known[file] " of these " n[file] " lines are known"
-            }
-            for (file in known) if (n[file] < known[file])
-                print list ":1: " file " has " n[file] + 0 " such lines now, not " known[file] ": run tests/house/length.sh --lower"
-        }' | sort -t: -k1,1 -k2,2n
-}
-
-{ lengths; lines; } | verdict "${#files[@]}"
+{ lengths; offenders; } | verdict "${#files[@]}"

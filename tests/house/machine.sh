@@ -1,6 +1,7 @@
 #!/bin/bash
-# Nothing in the repository knows the machine it was written on: no path of it, no package or image registry (the
-# installer takes the mirror from apt's configuration), no key or certificate left lying about.
+# The repository contains nothing of the machine on which it was written: no path, no package or
+# image registry, no key and no certificate. The installer takes the mirror from apt's
+# configuration.
 source "$(dirname "$0")/lib/house.bash"
 
 files() {

@@ -10,8 +10,8 @@ known=$(mktemp)
 code=$(grep -hoE '\bMQ-[A-Z]+(-[A-Z]+)*\b' "${files[@]}" | sort -u)
 headings=$(sed -nE 's/^### (MQ-[A-Z-]+).*/\1/p' docs/messages.md | sort)
 
-# Each rule that the code names (U21, K3) is a heading in docs/design. The files and tests that these
-# pages name exist.
+# Each rule that the code names (U21, K3) is a heading in docs/design. The files and tests that
+# these pages name exist.
 design() {
     local pages=docs/design/*.md
     {

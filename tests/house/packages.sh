@@ -1,7 +1,11 @@
 #!/bin/bash
-# What `cmake --install` brings has one of debian/'s packages to go to (or is named in debian/not-installed), and what the packages ask for
-# is brought: dh_install and dh_missing end the build of all of them otherwise, and they are built less often than files are added.
-# Elsewhere than where its units expect it, it installs nothing. Skipped where the build has no program to install.
+# Every file that `cmake --install` installs belongs to a package in debian/, or is listed in
+# debian/not-installed. Every file that a package lists is installed. Otherwise dh_install or
+# dh_missing stops the build of all packages. This could go unnoticed, because we add files more
+# often than we build packages.
+#
+# With another prefix than the units expect, `cmake --install` must install nothing. The test is
+# skipped if the build has no programs to install.
 source "$(dirname "$0")/lib/house.bash"
 
 [[ -x $BUILD/bin/mailquorumd && -x $BUILD/bin/mailfeed && -x $BUILD/bin/clusterctl ]] || { echo "house packages: skipped, no programs in '$BUILD'"; exit 77; }
@@ -13,7 +17,8 @@ mapfile -t brought < <(cd "$stage/root" && find . -type f -printf '%P\n' | sed "
 DESTDIR=$stage/other cmake --install "$BUILD" --prefix /elsewhere >"$stage/refused" 2>&1
 elsewhere=$?
 
-# FILE:LINE:PATTERN of each place a file may go to: a package, nowhere, or debhelper by debian/rules' own mv.
+# Write FILE:LINE:PATTERN for each destination of a file: a package, debian/not-installed, or
+# debhelper (through an mv in debian/rules).
 {
     awk 'NF && $1 !~ /^#/ { print FILENAME ":" FNR ":" $1 }' debian/*.install debian/not-installed
     sed -n 's,^\tmv debian/tmp/\([^ ]*\) .*,\1,p' debian/rules | sed 's,^,debian/rules:1:,'

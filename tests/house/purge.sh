@@ -1,6 +1,7 @@
 #!/bin/bash
-# What debian/mailquorumd.postrm does at purge, wherever the data are and whatever is answered: run here on a root of its own, with a debconf
-# that answers and a userdel that only notes it. docs/proof.sh mail/packages purges real packages.
+# Checks what debian/mailquorumd.postrm does at a purge, for each location of the data and each
+# answer. The script runs in a private root directory. A fake debconf gives the answer, and a fake
+# userdel only records its call. `docs/proof.sh mail/packages` purges real packages.
 source "$(dirname "$0")/lib/house.bash"
 
 root=$(mktemp -d)

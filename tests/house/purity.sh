@@ -1,7 +1,8 @@
 #!/bin/bash
-# Apply and rules are functions of what they are given. Starting from their objects, whatever they reach in our own
-# code is followed, and each symbol that is not ours must stand in a short list: symbols/rules.txt for raft/rules
-# (no memory either), symbols/apply.txt for storage/apply*. A line `boundary FILE` in a list stops the walk there.
+# Apply and the rules depend only on their arguments. The test starts from their object files and
+# follows every reference into our own code. Each external symbol must be in a short list:
+# symbols/rules.txt for raft/rules (which may not even allocate memory), symbols/apply.txt for
+# storage/apply*. A line `boundary FILE` in a list stops the walk at that file.
 source "$(dirname "$0")/lib/house.bash"
 
 [[ -n $BUILD ]] || { echo "house purity: no build folder given"; exit 77; }

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Each house rule finds a violation planted for it, names the place, and is content with the same tree without it.
-# (Not sourced from lib/: it makes trees of its own.)
+# Each house rule finds a planted violation and names its place. The rule accepts the same tree
+# without the violation. This test does not source lib/, because it makes its own trees.
 set -uo pipefail
 export LC_ALL=C
 house=$(cd "$(dirname "$0")" && pwd)
@@ -118,11 +118,6 @@ wide="/* $(printf '%095d' 0) */"
 plant base/hold.c "$wide";           finds length 'base/hold.c:9: 101 columns'
 plant tests/a.sh '# Whose it is.';   finds length 'tests/a.sh:1: the subject'
 plant README.md 'Nobody';            finds length 'README.md:1: the subject'
-known() { mkdir -p tests/house; echo "base/hold.c $1" >tests/house/lines.txt; plant base/hold.c "$wide"; }
-known 1;                             content length; clean_tree
-known 2;                             finds length 'tests/house/lines.txt:1: base/hold.c has 1 '
-known 2; "$house/length.sh" --lower "$top/s"; content length; clean_tree
-known 1; plant base/hold.c "$wide"; "$house/length.sh" --lower "$top/s" >/dev/null; finds length 'base/hold.c:10: 101'
 
 plant raft/engine.h '/* U1, U2 */';                     finds messages 'raft/engine.h:3: docs/design does not explain U2'
 plant docs/design/engine.md '`raft/gone.c`';            finds messages 'docs/design/engine.md:4: there is no raft/gone.c'

@@ -1,6 +1,7 @@
 #!/bin/bash
-# test.sh with suites made for this: what has no time is not run and named, no suite is left out for long, and a failure or a hang is one.
-# Its builds and unit tests are programs that only succeed.
+# Runs test.sh with fake suites. test.sh must skip and name a suite for which it has no time, and
+# must leave no suite out for long. A suite that fails or hangs must count as a failure. The builds
+# and unit tests here are programs that always succeed.
 source "$(dirname "$0")/lib/house.bash"
 
 tmp=$(mktemp -d)
@@ -21,7 +22,8 @@ suite() {
     printf '#!/bin/bash\n# seconds: %s\n# %s\n%s\necho "suite %s: 1 passed, 0 failed, 0 skipped"\n' "$2" "$3" "${4:-}" "$1" >"tests/suites/$1.sh"
     chmod +x "tests/suites/$1.sh"
 }
-# A plan of 10,000 s: a crowded machine may be 10 times slower and still has time for all but what is meant to have none.
+# The plan is 10,000 s. Even a busy machine that is 10 times slower then has time for every suite,
+# except the one that is meant not to fit.
 run() { PATH=$tmp/bin:$PATH MQ_SLOW_MAX=1000 MQ_SECONDS=${PLAN:-10000} MQ_SEED=${SEED:-1} ./test.sh "$@" >said 2>&1; }
 
 violations=()

@@ -1,6 +1,8 @@
 #!/bin/bash
-# The service units, as cmake wrote them: how much of the machine they can reach (systemd-analyze security, no daemon needed), that
-# they restart what may pass and nothing else, and that a crash leaves no copy of keys on disk. Skipped where systemd-analyze is missing.
+# Checks the service units that cmake wrote. `systemd-analyze security`, which needs no daemon,
+# rates how much of the machine they can reach. The units must restart only after failures that may
+# be temporary. A crash must leave no copy of the keys on disk. The test is skipped if
+# systemd-analyze is missing.
 source "$(dirname "$0")/lib/house.bash"
 
 units=$BUILD/packaging

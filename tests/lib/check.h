@@ -1,8 +1,8 @@
 /* check.h: the few lines our tests need.
  *
- * A test is a function without arguments whose name is a sentence; it says what must hold with CHECK and its
- * kin. The first check that does not hold prints file, line and values, and ends the program with status 1, so
- * a later test never runs on what a failed one left behind.
+ * A test is a function without arguments whose name is a sentence. It says what must hold with
+ * CHECK and the related macros. The first check that fails prints file, line and values, and ends
+ * the program with status 1. So a later test never runs on what a failed one left behind.
  *
  *     static void a_lagging_voter_is_not_promoted(void) { CHECK_EQ(lag(), 3); }
  *
@@ -11,10 +11,10 @@
  *         RUN(a_lagging_voter_is_not_promoted);
  *     }
  *
- * A main() of one's own may use RUN() too and end with `return check_report();`. Arguments of the program, if
- * any, are names of tests: only those run. check_seed() is printed at its first use; MQ_SEED=N repeats a run.
- * Checks may be used from any thread. Everything is in this header so that a test needs no library to stand on.
- */
+ * A hand-written main() may use RUN() too and end with `return check_report();`. If the program has
+ * arguments, they name the only tests that run. check_seed() prints the seed at its first use;
+ * MQ_SEED=N repeats a run. Any thread may use the checks. Everything is in this header, so that a
+ * test needs no library. */
 #ifndef MQ_TESTS_LIB_CHECK_H
 #define MQ_TESTS_LIB_CHECK_H
 
@@ -65,7 +65,8 @@ __attribute__((unused)) static int check_report(void)
     return check_.passed == 0 && check_.skipped > 0 ? CHECK_SKIPPED : 0;
 }
 
-/* One number a process: from MQ_SEED, else from the clock; printed so that a failure can be repeated. */
+/* Returns the seed of this process: from MQ_SEED, else from the clock. The seed is printed so that
+ * a failure can be repeated. */
 __attribute__((unused)) static uint64_t check_seed(void)
 {
     static uint64_t seed;

@@ -1,27 +1,38 @@
 # shellcheck shell=bash
 # cluster.sh: a whole cluster on loopback, for suites, proofs, the bench and the demo. Sourced.
 #
-#   cluster_init DIR LAYOUT    LAYOUT five (beijing 2, shanghai 2, witness 1; shards mail-beijing, mail-shanghai) or three
-#                              (one node a site, one shard `mail`) or witness (as three, and
-#                              the third keeps no mail) or one (bj1 alone, shard `mail`): topology, certificates and configurations in DIR/cluster.
-#                              Wants the programs in $CLUSTER_BIN. Sets CLUSTER_DIR, CLUSTER_NODES (names) and
-#                              CLUSTER_DATA: those that take commands, which a witness does not.
+#   cluster_init DIR LAYOUT    writes the topology, certificates and configurations to DIR/cluster.
+#                              LAYOUT is one of:
+#                                five     beijing 2, shanghai 2, witness 1; the shards are
+#                                         mail-beijing and mail-shanghai
+#                                three    one node per site; one shard, `mail`
+#                                witness  like three, but the third node keeps no mail
+#                                one      bj1 alone; one shard, `mail`
+#                              Needs the programs in $CLUSTER_BIN. Sets CLUSTER_DIR, CLUSTER_NODES
+#                              (names) and CLUSTER_DATA (the nodes that take commands: all but a
+#                              witness).
 #   cluster_set NODE|all SECTION 'key = value' ...   more settings, before a start
-#   cluster_start NODE...      as the leader of no session; pid in DIR/cluster/NODE/pid, log beside
-#                              it. Nodes named in $CLUSTER_NEXT run the next release (CMakeLists.txt).
+#   cluster_start NODE...      starts the nodes, not as session leaders. The pid is in
+#                              DIR/cluster/NODE/pid, and the log is beside it. Nodes named in
+#                              $CLUSTER_NEXT run the next release (CMakeLists.txt).
 #   cluster_kill NODE...       kill -9, at once for all, and waits until they are gone
 #   cluster_stop NODE...       SIGTERM, waits up to 20 s
 #   cluster_pid NODE           its pid
 #   cluster_address NODE...    host:port,host:port
 #   cluster_ctl ...            clusterctl as the administrator
-#   cluster_leader SHARD       name of the node that leads it; waits for one, and fails when for 20 s nobody does
-#   cluster_wait SECONDS [home]  until every shard is led and every voter is up and follows; home: led from its preferred site
+#   cluster_leader SHARD       prints the name of the shard's leader; fails if there is none within
+#                              20 s
+#   cluster_wait SECONDS [home]
+#                              waits until every shard has a leader and every voter is up and
+#                              follows. With `home`, each leader must be in its preferred site.
 #   cluster_user USER SHARD    assigned, and waits until the shard knows it
 #   cluster_users_by_hand      users and queues that a mail host reports get no shard by themselves
 #   cluster_feed HOST SITE STORE NODE...   prints the first sections of a mailfeed.conf, with a new
 #                              certificate for this mail host
-#   cluster_links PROXY DIR    before a start: every node dials every other through a link of its own, named FROM-TO, of the link proxy
-#   cluster_link LINE...       tells the link proxy, as 'bj1-sh1 cut' or '* heal' (tests/cluster/linkproxy.c)
+#   cluster_links PROXY DIR    before a start: makes every node connect to every other node through
+#                              its own link of the link proxy, named FROM-TO
+#   cluster_link LINE...       sends commands to the link proxy, such as 'bj1-sh1 cut' or '* heal'
+#                              (tests/cluster/linkproxy.c)
 #   cluster_cleanup            kills what is left (for a trap)
 #
 # Where the machine is slow, they wait $MQ_PATIENCE times as long (test.sh).
@@ -211,7 +222,8 @@ cluster_feed() {
     for node in "$@"; do printf 'nodes = %s@%s\n' "$node" "$(cluster_address "$node")"; done
 }
 
-# Each node gets a founding file whose addresses are the proxy's ports: links go by the file, and the identity of the founding stays.
+# Each node gets a founding file whose addresses are the proxy's ports. The nodes connect to the
+# addresses in that file, and the identity of the founding does not change.
 cluster_links() {
     local proxy=$1 dir=$2 from to real args=()
     for from in $CLUSTER_NODES; do

@@ -1,7 +1,8 @@
-/* One file of the file system that forgets: what its sectors held before they were last made durable.
+/* One file of the file system that forgets. It keeps the last durable contents of its sectors.
  *
- * A write first saves the durable contents of each sector it touches for the first time since the last sync, then goes to the real
- * file. A sync forgets what was saved. A power cut puts back, for each saved sector, the old, the new, or one in between. */
+ * The first write to a sector after a sync saves the sector's durable contents, and then goes to
+ * the real file. A sync drops the saved contents. A power cut gives each saved sector its old
+ * contents, its new contents, or a version in between. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>

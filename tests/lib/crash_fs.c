@@ -1,8 +1,12 @@
 /* The file system that forgets: names, faults and the disk table. Sectors are in crash_file.c.
  *
- * Two name spaces: `live` is what the tmpfs directory shows; `durable` is what a power cut would leave at least; `pending` are the
- * directory operations between them, in order. Every file has a second, hidden name in root.inodes, so that a name can be given
- * back to a file that was renamed over or removed. lock.mdb is not kept at all: it is shared memory with a name. */
+ * There are two name spaces. `live` holds the names that the tmpfs directory shows. `durable` holds
+ * the names that are sure to survive a power cut. `pending` lists the directory operations between
+ * the two, in order.
+ *
+ * Every file has a second, hidden name in root.inodes. So a file that was renamed over or removed
+ * can get its name back. lock.mdb is not kept at all, because it is only shared memory with a
+ * name. */
 #include "tests/lib/crash_fs.h"
 
 #include <dirent.h>
@@ -22,7 +26,7 @@
 
 static struct crash_fs *registry[FS_MAX];
 
-/* ---- names -------------------------------------------------------------------------------------------- */
+/* ---- names ---- */
 
 static struct fs_name *names_find(struct fs_names *names, const char *path)
 {
@@ -72,7 +76,7 @@ static bool same_directory(const char *path, const char *directory)
     return path[0] != '\0' && strlen(directory) == size && strncmp(path, directory, size) == 0;
 }
 
-/* ---- directory operations ----------------------------------------------------------------------------- */
+/* ---- directory operations ---- */
 
 static void op_push(struct crash_fs *fs, enum fs_op_kind kind, const char *path, const char *to,
                     struct fs_inode *inode)
@@ -140,7 +144,7 @@ static void ops_lose(struct crash_fs *fs)
     fs->ops_n = 0;
 }
 
-/* ---- inodes ------------------------------------------------------------------------------------------- */
+/* ---- inodes ---- */
 
 static bool inode_named(const struct crash_fs *fs, const struct fs_inode *inode)
 {
@@ -205,7 +209,7 @@ static struct fs_inode *inode_create(struct crash_fs *fs, const char *relative)
     return inode;
 }
 
-/* ---- a crash ------------------------------------------------------------------------------------------ */
+/* ---- a crash ---- */
 
 static void remove_tree(const char *path)
 {
@@ -236,7 +240,8 @@ static int compare_names(const void *a, const void *b)
     return strcmp(((const struct fs_name *)a)->path, ((const struct fs_name *)b)->path);
 }
 
-/* The tmpfs directory and `live` become `durable`. A name in a directory that did not survive is lost with it. */
+/* Resets the tmpfs directory and `live` to `durable`. If a directory did not survive, the names in
+ * it are lost too. */
 static void rebuild(struct crash_fs *fs)
 {
     remove_tree(fs->root);
@@ -288,7 +293,7 @@ void crash_fs_crash(struct crash_fs *fs, enum crash_kind kind)
     inodes_sweep(fs);
 }
 
-/* ---- faults ------------------------------------------------------------------------------------------- */
+/* ---- faults ---- */
 
 bool crash_fs_step(struct crash_fs *fs)
 {
@@ -394,7 +399,7 @@ uint64_t crash_fs_sectors_lost(const struct crash_fs *fs)
     return fs->sectors_lost;
 }
 
-/* ---- life --------------------------------------------------------------------------------------------- */
+/* ---- life ---- */
 
 static const struct disk_ops crash_ops;
 
@@ -501,7 +506,7 @@ struct crash_fs *crash_fs_find(const char *path, const char **out_relative)
     return NULL;
 }
 
-/* ---- opening, for both sides -------------------------------------------------------------------------- */
+/* ---- opening, for both sides ---- */
 
 int crash_fs_open_inode(struct crash_fs *fs, const char *relative, int flags, mode_t mode,
                         struct fs_inode **out_inode)
@@ -544,7 +549,7 @@ int crash_fs_sync_inode(struct fs_inode *inode, const char *site)
     return sync_file(inode->fs, inode, site);
 }
 
-/* ---- the table ---------------------------------------------------------------------------------------- */
+/* ---- the table ---- */
 
 static struct crash_fs *of(struct disk *d)
 {

@@ -1,17 +1,25 @@
-/* A file system that forgets: real files in a tmpfs directory, and beside them a journal of what no sync has made durable. It
- * serves the product's disk table and the system calls that LMDB makes by itself (tests/sim/interpose.c hands those over), so a
- * whole node can be put through a kill or a power cut inside one process.
+/* A file system that forgets. It has real files in a tmpfs directory, and a journal of the changes
+ * that no sync has made durable. It serves the product's disk table and the system calls that LMDB
+ * makes by itself (tests/sim/interpose.c hands those over). So a test can put a whole node through
+ * a kill or a power cut inside one process.
  *
- *   crash_fs_new -> crash_fs_disk() is the node's disk -> ... -> the owner drops all its memory -> crash_fs_crash() ->
- *   the same directory now holds what the crash left -> the node is started again
+ *   1. crash_fs_new() makes the file system, and crash_fs_disk() is the node's disk.
+ *   2. The node runs. Then its owner drops all its memory and calls crash_fs_crash().
+ *   3. The same directory now holds what the crash left, and the node starts again.
  *
- * What a power cut does: every 512-byte sector written since the last sync of its file holds its durable contents, the newest, or
- * one in between; the size of the file is the durable or the newest one; each directory operation since the last sync of its directory
- * happened or not (a rename is one operation; operations on one name keep their order). A kill loses nothing, and what was not
- * durable stays so. A sync that failed leaves pages "clean": a later sync does not make them durable, only writing them
- * again does (W5).
- * crash_fs_arm_cut() lets the machine stop in the middle of a call: that write is torn, everything after it is EIO.
- * All by one seed; no address, time or process id decides anything. One thread. */
+ * After a power cut:
+ *   - Every 512-byte sector written since the last sync of its file holds its durable contents,
+ *     the newest contents, or a version in between.
+ *   - The file has its durable size or its newest size.
+ *   - Each directory operation since the last sync of its directory may or may not have happened.
+ *     A rename is one operation. Operations on one name keep their order.
+ *
+ * A kill loses nothing, but makes nothing durable either. A failed sync leaves pages "clean": a
+ * later sync does not make them durable unless they are written again (W5). crash_fs_arm_cut()
+ * stops the machine in the middle of a call. That write is torn, and every later call gets EIO.
+ *
+ * One seed decides everything; addresses, time and process ids have no effect. Only one thread may
+ * use the file system. */
 #ifndef MQ_TESTS_LIB_CRASH_FS_H
 #define MQ_TESTS_LIB_CRASH_FS_H
 
@@ -63,7 +71,8 @@ uint64_t crash_fs_syncs(const struct crash_fs *fs);
 uint32_t crash_fs_sites(const struct crash_fs *fs, const struct crash_fs_site **out_sites);
 uint64_t crash_fs_sectors_lost(const struct crash_fs *fs); /* by power cuts so far */
 
-/* For tests/sim/interpose.c. Each does the system call, through the journal where the file is one of ours. */
+/* For tests/sim/interpose.c. Each function makes its system call, through the journal if the file
+ * is one of ours. */
 int crash_fs_io_open(const char *path, int flags, mode_t mode);
 int crash_fs_io_close(int fd);
 ssize_t crash_fs_io_pwrite(int fd, const void *data, size_t size, off_t at);

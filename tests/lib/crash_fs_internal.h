@@ -1,4 +1,5 @@
-/* The inside of the file system that forgets: names (crash_fs.c) and sectors (crash_file.c). Nobody else includes this. */
+/* The internals of the file system that forgets: names (crash_fs.c) and sectors (crash_file.c). No
+ * other code includes this header. */
 #ifndef MQ_TESTS_LIB_CRASH_FS_INTERNAL_H
 #define MQ_TESTS_LIB_CRASH_FS_INTERNAL_H
 

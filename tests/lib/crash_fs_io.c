@@ -1,5 +1,5 @@
-/* The file system that forgets, for a library that makes its own system calls: each call on a file of ours goes through the
- * journal, every other straight to the kernel. */
+/* The file system that forgets, for a library that makes its own system calls. A call on one of our
+ * files goes through the journal. Every other call goes straight to the kernel. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,28 +1,42 @@
 # shellcheck shell=bash
-# dovecot.sh: a private Dovecot (2.3 or 2.4) that touches nothing of the system's: own directories, loopback
-# ports, users from a passwd-file. Sourced by test suites and the demo.
+# dovecot.sh: runs a private Dovecot (2.3 or 2.4) that leaves the system's files alone. It has its
+# own directories and loopback ports, and takes its users from a passwd-file. Test suites and the
+# demo source this file.
 #
-#   dovecot_start DIR [IMAP_PORT [LMTP_PORT]]   writes DIR/dovecot.conf and starts it; 0 or none: any free port. Sets
-#                         DOVECOT_DIR, DOVECOT_CONF, DOVECOT_IMAP_PORT, DOVECOT_LMTP_PORT, DOVECOT_LMTP_SOCKET,
-#                         DOVECOT_USERS_FILE (one name a line, what mailfeed's users_file= wants)
-#                         With DOVECOT_PUBLIC=yes it has a public namespace Public/ that all users see
-#                         With DOVECOT_TRAPS=yes a look at mail can do damage: sessions expunge what is older than a second in Trash, Old/*
-#                         and Sent Items, and the plugin last_login writes DIR/home/last-login
-#                         With DOVECOT_FORMAT=sdbox or mdbox it stores mail in this format
-#                         With DOVECOT_LINES=... these lines come last in the configuration
-#                         With DOVECOT_HINTS=127.0.0.1:PORT it tells mailfeed's `hints` there about each change
-#   dovecot_user DIR NAME [PASSWORD]            adds a user (password "secret"); no reload needed
-#   dovecot_passwd_changed DIR                  after any other change of DIR/passwd
-#   dovecot_use DIR       points the DOVECOT_ variables at an instance started before (two sites side by side)
-#   dovecot_adm ...       doveadm of the instance DOVECOT_CONF names
-#   dovecot_without_domains   prints the setting by which anna@example.org is the user anna
+#   dovecot_start DIR [IMAP_PORT [LMTP_PORT]]
+#                         writes DIR/dovecot.conf and starts Dovecot. A port that is 0 or missing
+#                         means any free port. Sets DOVECOT_DIR, DOVECOT_CONF, DOVECOT_IMAP_PORT,
+#                         DOVECOT_LMTP_PORT, DOVECOT_LMTP_SOCKET and DOVECOT_USERS_FILE (one name
+#                         per line, for mailfeed's users_file=).
+#   dovecot_user DIR NAME [PASSWORD]
+#                         adds a user (default password "secret"); no reload is needed
+#   dovecot_passwd_changed DIR
+#                         must follow any other change of DIR/passwd
+#   dovecot_use DIR       points the DOVECOT_ variables at an instance that was started earlier (for
+#                         two sites side by side)
+#   dovecot_adm ...       runs doveadm for the instance that DOVECOT_CONF names
+#   dovecot_without_domains
+#                         prints the setting that maps anna@example.org to the user anna
 #   dovecot_attributes    prints the settings for Sieve scripts, METADATA and ACLs
-#   dovecot_deliver USER [< MESSAGE]            a message on stdin into INBOX, as LMTP delivers it (dovecot-lda)
-#   dovecot_kill DIR      kill -9 of the master and all its children, as a fire does
-#   dovecot_stop DIR      stops it by its pid, waits until it is gone, removes nothing
+#   dovecot_deliver USER [< MESSAGE]
+#                         delivers the message on stdin to INBOX, as LMTP would (dovecot-lda)
+#   dovecot_kill DIR      sends kill -9 to the master and all its children, to simulate a fire
+#   dovecot_stop DIR      stops Dovecot by its pid and waits until it is gone; removes nothing
 #
-# Every function returns non-zero and says why on stderr when it cannot do its work. DIR must be short: unix socket
-# names have 107 bytes. With root, mail belongs to nobody; without, to the caller.
+# These variables change what dovecot_start configures:
+#
+#   DOVECOT_PUBLIC=yes    adds a public namespace Public/ that all users see
+#   DOVECOT_TRAPS=yes     lets reading mail do damage. Sessions expunge mail older than a second in
+#                         Trash, Old/* and Sent Items. The plugin last_login writes
+#                         DIR/home/last-login.
+#   DOVECOT_FORMAT=...    stores mail in this format: sdbox or mdbox
+#   DOVECOT_LINES=...     puts these lines last in the configuration
+#   DOVECOT_HINTS=127.0.0.1:PORT
+#                         reports each change to mailfeed's `hints` at that address
+#
+# A function that fails returns non-zero and prints the reason on stderr. DIR must be short, because
+# a unix socket name has at most 107 bytes. Under root, the mail belongs to the user `nobody`;
+# otherwise it belongs to the caller.
 
 dovecot_version() { dovecot --version 2>/dev/null | sed 's/^\([0-9]*\.[0-9]*\).*/\1/'; }
 
@@ -183,7 +197,9 @@ dovecot_config_hints_() {
     cat <<'CONF'
 metric mailquorum_imap {
   exporter = mailquorum
-  filter = event=imap_command_finished AND (cmd_name=APPEND OR cmd_name=*STORE OR cmd_name=*EXPUNGE OR cmd_name=*COPY OR cmd_name=*MOVE OR cmd_name=CLOSE OR cmd_name=CREATE OR cmd_name=RENAME OR cmd_name=DELETE OR cmd_name=SUBSCRIBE OR cmd_name=UNSUBSCRIBE)
+  filter = event=imap_command_finished AND (cmd_name=APPEND OR cmd_name=*STORE OR \
+    cmd_name=*EXPUNGE OR cmd_name=*COPY OR cmd_name=*MOVE OR cmd_name=CLOSE OR cmd_name=CREATE OR \
+    cmd_name=RENAME OR cmd_name=DELETE OR cmd_name=SUBSCRIBE OR cmd_name=UNSUBSCRIBE)
 }
 metric mailquorum_delivery {
   exporter = mailquorum
@@ -291,7 +307,8 @@ dovecot_user() {
     echo "$name" >>"$dir/users"
 }
 
-# Dovecot compares the file's time in whole seconds: without another one, a user who came in the second of its last look stays unknown.
+# Dovecot compares the file's time in whole seconds, so each change needs a new time. Otherwise
+# Dovecot misses a user who was added in the same second in which it last read the file.
 dovecot_passwd_touch_() { # DIR
     local now last
     now=$(date +%s) last=$(cat "$1/passwd.time" 2>/dev/null || echo 0)

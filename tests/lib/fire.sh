@@ -1,18 +1,24 @@
 # shellcheck shell=bash
-# fire.sh: what burned, what the report of it says, and whether each line of that is true. Sourced by the demo.
+# fire.sh: finds out which mail was lost with a site, and checks each line of the loss report
+# against that. The demo sources this file.
 #
-#   fire_held CONF USER...   what a Dovecot holds: USER GUID MAILBOX_GUID UID SAVED (seconds since 1970), a line a message
-#   fire_listed REPORT       the messages of a report (`report lost-site -o json`) in the first four columns of that
-#   fire_position REPORT     seconds since 1970 up to which every store of the lost site has said that all it holds is reported
-#   fire_revive DIR AT       a private Dovecot moved from DIR to AT, running there (to be read only)
+#   fire_held CONF USER...   prints one line for each message that a Dovecot holds: USER GUID
+#                            MAILBOX_GUID UID SAVED (seconds since 1970)
+#   fire_listed REPORT       prints the messages of a report (`report lost-site -o json`), with the
+#                            first four columns of fire_held
+#   fire_position REPORT     prints the time (seconds since 1970) up to which every store of the
+#                            lost site has confirmed that all its mail is reported
+#   fire_revive DIR AT       runs a private Dovecot that is moved from DIR to AT (for reading only)
 #   fire_judge BURNT SAVED LISTED POSITION OUT
-#                            BURNT, SAVED: what the lost site's and the other stores hold. LISTED: what
-#                            the report says. Fails, with the lines in OUT, when a listed message is held
-#                            elsewhere, or one that is not listed lies before POSITION. Sets
+#                            BURNT lists the mail of the lost site's stores, SAVED that of the other
+#                            stores, and LISTED that of the report. Fails if a listed message is
+#                            held elsewhere, or if an unlisted one lies before POSITION. The
+#                            offending lines go to OUT. Sets these variables:
 #                            FIRE_LOST       in BURNT and nowhere else
-#                            FIRE_LISTED
+#                            FIRE_LISTED     listed in the report
 #                            FIRE_UNLISTED   lost and not listed: each saved after POSITION
-#                            FIRE_MOVED      listed, and expunged or moved by its user since POSITION
+#                            FIRE_MOVED      listed, and expunged or moved by its user since
+#                                            POSITION
 
 fire_held() {
     local conf=$1 user

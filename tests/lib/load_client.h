@@ -1,10 +1,13 @@
-/* Some connections to a cluster for test programs: proto/client driven by poll(2) on one thread.
+/* Connections to a cluster for test programs: proto/client driven by poll(2) on one thread.
  *
- * Happy path: load_init -> loop { load_submit when load_ready; load_turn } -> load_deinit; answers come through the requests' done()
- * from inside load_turn or load_deinit. load_call waits for one answer, turning the loop itself.
- * Failure: a connection that ends completes what it carried (proto/client.h says how) and dials the next node of the list, again and
- * again, waiting a little between; with `fixed` it dials its own node again. load_submit says CLOSED meanwhile. Nothing here retries
- * a request: what to do with refused and unknown is what the tests are about. */
+ * Happy path: load_init -> loop { load_submit when load_ready; load_turn } -> load_deinit. Answers
+ * arrive through the requests' done(), from inside load_turn or load_deinit. load_call runs the
+ * loop itself until one answer arrives.
+ *
+ * Failure: a connection that ends completes its requests (proto/client.h says how). It then keeps
+ * dialling the next node of the list, with a short pause between attempts. With `fixed` it dials
+ * its own node again. Meanwhile load_submit returns CLOSED. This code never retries a request,
+ * because the tests decide how to handle refused and unknown outcomes. */
 #ifndef MQ_TESTS_LIB_LOAD_CLIENT_H
 #define MQ_TESTS_LIB_LOAD_CLIENT_H
 
@@ -65,11 +68,13 @@ uint64_t load_now_ms(void);
 bool load_ready(const struct load *l, unsigned link);
 /* As client_submit; CLOSED while the link is down. */
 enum status load_submit(struct load *l, unsigned link, struct client_request *r);
-/* One turn: dials what is down, writes, waits up to wait_ms for anything, reads, completes what is overdue. */
+/* Runs one turn: dials links that are down, writes, waits up to wait_ms for an event, reads, and
+ * completes overdue requests. */
 void load_turn(struct load *l, uint32_t wait_ms);
 /* Waits until every link is up; false when that takes longer. */
 bool load_wait(struct load *l, uint32_t wait_ms);
-/* header: op, user or shard, session; id and deadline are filled in. Waits for the link to come up within the deadline. */
+/* The caller sets op, user or shard, and session in `header`. The function fills in id and
+ * deadline. It waits for the link to come up within the deadline. */
 void load_call(struct load *l, unsigned link, const Mq__RequestHeader *header, struct bytes payload,
                uint32_t deadline_ms, struct load_answer *out_a);
 /* Packed behind what is in b; NO_MEMORY. */

@@ -1,14 +1,19 @@
 # shellcheck shell=bash
-# machines.sh: containers that are machines, with systemd as their first process. Sourced by proofs, in the top folder.
+# machines.sh: runs containers that act as machines, with systemd as their first process. Proofs
+# source this file from the top folder.
 #
-#   machines_begin PREFIX         containers are named PREFIX-NAME, and removed when the script ends. Exits with 77 without docker
-#   machines_end                  removes them now
-#   machine NAME IMAGE OPTION...  starts one; the options are docker's. Without $SYSTEMD it has no systemd
-#   on MACHINE COMMAND            in its shell, as root
-#   eventually SECONDS COMMAND... until it succeeds; says what it said last. Waits $MQ_PATIENCE times as long
-#   systemd_up MACHINE            has it booted?
-#   dovecot_before MACHINE 12|13  Debian's Dovecot, as its administrator had it before: anna and bo @example.org, some mail
-#   fail TEXT, holds TEXT         `failed` counts
+#   machines_begin PREFIX         names the containers PREFIX-NAME and removes them when the script
+#                                 ends. Exits with 77 without docker.
+#   machines_end                  removes the containers now
+#   machine NAME IMAGE OPTION...  starts a container with these docker options. If $SYSTEMD is
+#                                 empty, the container has no systemd.
+#   on MACHINE COMMAND            runs COMMAND in the machine's shell, as root
+#   eventually SECONDS COMMAND... repeats COMMAND until it succeeds, and prints its last output on a
+#                                 timeout. Waits $MQ_PATIENCE times as long.
+#   systemd_up MACHINE            succeeds if the machine has booted
+#   dovecot_before MACHINE 12|13  sets up Debian's Dovecot as an existing installation, with the
+#                                 users anna and bo @example.org and some mail
+#   fail TEXT, holds TEXT         print the result of a check; $failed counts the failures
 
 machines_begin() {
     command -v docker >/dev/null && docker version >/dev/null 2>&1 || { echo "no docker daemon here"; exit 77; }
@@ -40,7 +45,8 @@ machine() {
     local options=(--name "$RUN-$1" --hostname "$1" --tmpfs /run:exec --tmpfs /run/lock --tmpfs /tmp:exec "${@:3}")
     MACHINES+=("$1")
     if [[ -n $SYSTEMD ]]; then
-        # SYS_PTRACE: with /proc hidden, systemd needs it to write the map of a user namespace, as it has it on a machine.
+        # When /proc is hidden, systemd needs SYS_PTRACE to write the map of a user namespace. On a
+        # real machine it has this capability too.
         docker run -d "${options[@]}" --cap-add SYS_ADMIN --cap-add SYS_PTRACE --security-opt seccomp=unconfined --security-opt apparmor=unconfined \
             -e container=docker -e SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1 -v /sys/fs/cgroup:/sys/fs/cgroup:rw "$2" /sbin/init >/dev/null
     else

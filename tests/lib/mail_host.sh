@@ -1,9 +1,14 @@
 # shellcheck shell=bash
-# mail_host.sh: where a script keeps a private Dovecot beside its cluster, and the end of both. Sourced, with dovecot.sh and cluster.sh.
+# mail_host.sh: gives a script a directory for a private Dovecot, and cleans up that Dovecot and the
+# cluster at the end. Source it together with dovecot.sh and cluster.sh.
 #
-#   mail_host_begin NAME [HOOK]   sets HOST: a short directory (unix sockets have 107 bytes) in $MQ_MAIL_TMP or /tmp that Dovecot's users
-#                         may enter; the Dovecot belongs into $HOST/d. When the script ends, however it does: HOOK ends what it has
-#                         started itself, then the cluster is killed, Dovecot stopped and HOST removed. The exit code stays.
+#   mail_host_begin NAME [HOOK]
+#                         sets HOST to a directory in $MQ_MAIL_TMP or /tmp that Dovecot's users may
+#                         enter. The path is short, because a unix socket name has at most 107
+#                         bytes. Put the Dovecot into $HOST/d.
+#
+# However the script ends, HOOK runs first and stops what the script itself has started. Then the
+# cleanup kills the cluster, stops Dovecot and removes HOST. The exit code does not change.
 
 mail_host_begin() {
     MAIL_HOST_HOOK=${2:-}

@@ -1,15 +1,22 @@
 # shellcheck shell=bash
-# mail_load.sh: people who use mail while something burns: senders over SMTP and readers over IMAP, each one connection that
-# stays, each with a ledger of what the server said yes to. Sourced by the demo and suites.
+# mail_load.sh: simulates people who use mail during a failure: senders over SMTP and readers over
+# IMAP. Each keeps one connection open and writes a ledger of what the server acknowledged. The demo
+# and the suites source this file.
 #
-#   mail_sender PORT NAME COUNT PAUSE LEDGER ADDRESS...   sends COUNT messages, one to each ADDRESS in turn, PAUSE seconds between;
-#                     Message-ID <NAME-I@load.test>. One line in LEDGER for each 250 to the end of data:
-#                     EPOCH_MS MESSAGE_ID ADDRESS QUEUE_ID. Ends with the connection, or when told by SIGTERM
-#   mail_reader PORT USER PASSWORD COUNT PAUSE LEDGER     COUNT rounds of: flag the newest message, move the oldest to Archive, save
-#                     a draft. One line in LEDGER for each OK: EPOCH_MS flag|move|draft UID. Ends as a sender does
-#   mail_uids PORT USER PASSWORD      logs in, and prints the UIDs in the INBOX, one a line
+#   mail_sender PORT NAME COUNT PAUSE LEDGER ADDRESS...
+#                     sends COUNT messages, to each ADDRESS in turn, PAUSE seconds apart. The
+#                     Message-ID is <NAME-I@load.test>. Each 250 reply to the end of data adds a
+#                     line to LEDGER: EPOCH_MS MESSAGE_ID ADDRESS QUEUE_ID. The sender stops when
+#                     the connection ends, or on SIGTERM.
+#   mail_reader PORT USER PASSWORD COUNT PAUSE LEDGER
+#                     runs COUNT rounds. A round flags the newest message, moves the oldest to
+#                     Archive and saves a draft. Each OK adds a line to LEDGER: EPOCH_MS
+#                     flag|move|draft UID. The reader stops as a sender does.
+#   mail_uids PORT USER PASSWORD
+#                     logs in and prints the UIDs in the INBOX, one per line
 #
-# The first two return 0 when all was said yes to, 1 when the connection ended before; what has no line may have happened or not.
+# mail_sender and mail_reader return 0 if the server acknowledged everything, and 1 if the
+# connection ended earlier. An operation without a line in LEDGER may or may not have happened.
 
 mail_now_() { printf '%s' "${EPOCHREALTIME/[.,]/}" | cut -c1-13; }
 

@@ -1,28 +1,46 @@
 # shellcheck shell=bash
-# postfix.sh: private Postfix instances that touch nothing of the system's: own configuration, queue, data and log
-# directory each, a loopback port, no user, no alias and no file of the system's. Sourced by suites, proofs and the demo.
+# postfix.sh: runs private Postfix instances that leave the system's Postfix alone. Each has a
+# loopback port and its own directories for configuration, queue, data and log. It uses no user,
+# alias or file of the system. Suites, proofs and the demo source this file.
 #
-#   postfix_start DIR [SMTP_PORT]    writes DIR/etc and starts it; 0 or none: any free port. Its mail is routed by the transport
-#                         map alone, and what that does not name is deferred. Sets POSTFIX_DIR, POSTFIX_CONF (config directory),
-#                         POSTFIX_PORT, POSTFIX_LOG, POSTFIX_QUEUE. Set before: POSTFIX_EXTRA='key = value' lines for main.cf
-#   postfix_route DIR DOMAIN NEXTHOP where mail for DOMAIN goes; again for a DOMAIN: from now on there. NEXTHOP as in transport(5):
-#                         lmtp:inet:127.0.0.1:PORT, lmtp:unix:SOCKET, smtp:[127.0.0.1]:PORT, error:..., retry:..., discard:
-#   postfix_closed_port   a port of loopback where nobody listens (in POSTFIX_CLOSED_PORT)
-#   postfix_use DIR       points the POSTFIX_ variables at an instance started before (two sites side by side)
-#   postfix_send DIR FROM TO... < MESSAGE      by SMTP, one recipient or more; answers 0 when the end of data got a 250
-#   postfix_source DIR FROM TO COUNT [SESSIONS]      many small messages by smtp-source, to one recipient
-#   postfix_ids DIR [STATE]          queue ids, of one state (active, deferred, hold, incoming, maildrop) or all
-#   postfix_wait_idle DIR SECONDS    until nothing is active or incoming: what is left is deferred or held
-#   postfix_super DIR ARGUMENTS...   postsuper of the instance (-h, -H, -r, -d, ...; ids as `-` on stdin)
-#   postfix_flush DIR     tries everything that is deferred now
-#   postfix_sink_start DIR [PORT [OPTIONS...]]      smtp-sink that swallows mail (-f rcpt: bounces it, -r rcpt: defers it); sets
-#                         POSTFIX_SINK_PORT; pid in DIR/sink.pid
+#   postfix_start DIR [SMTP_PORT]
+#                         writes DIR/etc and starts Postfix. A port that is 0 or missing means any
+#                         free port. Only the transport map routes mail; Postfix defers all other
+#                         mail. Sets POSTFIX_DIR, POSTFIX_CONF (config directory), POSTFIX_PORT,
+#                         POSTFIX_LOG and POSTFIX_QUEUE. To add lines to main.cf, first set
+#                         POSTFIX_EXTRA='key = value'.
+#   postfix_route DIR DOMAIN NEXTHOP
+#                         routes mail for DOMAIN to NEXTHOP, and replaces an earlier route for
+#                         DOMAIN. NEXTHOP is as in transport(5): lmtp:inet:127.0.0.1:PORT,
+#                         lmtp:unix:SOCKET, smtp:[127.0.0.1]:PORT, error:..., retry:..., discard:
+#   postfix_closed_port   sets POSTFIX_CLOSED_PORT to a loopback port on which no process listens
+#   postfix_use DIR       points the POSTFIX_ variables at an instance that was started earlier (for
+#                         two sites side by side)
+#   postfix_send DIR FROM TO... < MESSAGE
+#                         sends by SMTP to one or more recipients; returns 0 if the end of data got
+#                         a 250
+#   postfix_source DIR FROM TO COUNT [SESSIONS]
+#                         sends many small messages to one recipient with smtp-source
+#   postfix_ids DIR [STATE]
+#                         prints all queue ids, or those of one state (active, deferred, hold,
+#                         incoming, maildrop)
+#   postfix_wait_idle DIR SECONDS
+#                         waits until no mail is active or incoming; the rest is deferred or held
+#   postfix_super DIR ARGUMENTS...
+#                         runs the instance's postsuper (-h, -H, -r, -d, ...; `-` reads ids on
+#                         stdin)
+#   postfix_flush DIR     retries all deferred mail now
+#   postfix_sink_start DIR [PORT [OPTIONS...]]
+#                         starts an smtp-sink that discards mail (-f rcpt bounces it, -r rcpt defers
+#                         it). Sets POSTFIX_SINK_PORT. The pid is in DIR/sink.pid.
 #   postfix_sink_stop DIR
-#   postfix_kill DIR      kill -9 of the master and all its children, as a fire does
-#   postfix_stop DIR      stops it by the pid of its master, waits until it is gone, removes nothing
+#   postfix_kill DIR      sends kill -9 to the master and all its children, to simulate a fire
+#   postfix_stop DIR      stops Postfix by the pid of its master and waits until it is gone; removes
+#                         nothing
 #
-# Every function returns non-zero and says why on stderr when it cannot do its work. Root is needed (Postfix's own rule). DIR
-# must be short: unix socket names have 107 bytes. Instances are named by the last part of DIR in their logs (postfix-NAME).
+# A function that fails returns non-zero and prints the reason on stderr. Postfix itself requires
+# root. DIR must be short, because a unix socket name has at most 107 bytes. In its log, an instance
+# is called postfix-NAME, where NAME is the last part of DIR.
 
 postfix_available() {
     [[ $(id -u) -eq 0 ]] || { echo "Postfix needs root" >&2; return 1; }
@@ -31,7 +49,8 @@ postfix_available() {
     return 1
 }
 
-# Not one that this shell has been given before, or cluster.sh has: a port that nobody listens on yet looks free twice.
+# Skips the ports that this shell already got here or from cluster.sh. A port looks free until a
+# process listens on it, so it could be given out twice.
 postfix_free_port_() {
     local port tries
     for tries in {1..100}; do
@@ -155,7 +174,8 @@ postfix_start() {
     return 1
 }
 
-# texthash: is read when a process begins, so those that have read it are told to end when they are idle.
+# A Postfix process reads a texthash: map only when it starts. The reload tells the running
+# processes to exit when they are idle.
 postfix_route() {
     local dir=$1 domain=$2 nexthop=$3
     { grep -v "^$domain " "$dir/etc/transport"; echo "$domain $nexthop"; } >"$dir/etc/transport.new"
@@ -251,7 +271,7 @@ postfix_gone_() {
     kill -KILL -- "-$group"
 }
 
-# The master leads a process group of its own (it was started by `postfix start`), its children are in it.
+# `postfix start` made the master the leader of its own process group, which includes its children.
 postfix_kill() {
     local pid
     pid=$(postfix_pid_ "$1")

@@ -1,10 +1,14 @@
 # shellcheck shell=bash
-# rot.sh: damages stores of a cluster of three on loopback, one at a time. Sourced, after cluster.sh and suite.sh.
+# rot.sh: damages the stores of a three-node cluster on loopback, one at a time. Source it after
+# cluster.sh and suite.sh.
 #
-#   rot_cluster TOOLS      starts it in $MQ_TMP/rot, with user anna and some rows
-#   rot_round TOOLS SEED   stops a node, damages one of its stores (tests/cluster/rot.c), and starts it again; while others write, the node
-#                          may end once more and is started again, as systemd does. At the end all copies are whole and equal, and what was
-#                          acknowledged before is there. ROT_RESTARTS counts; says what happened; fails when anything of it does not hold.
+#   rot_cluster TOOLS      starts the cluster in $MQ_TMP/rot, with user anna and some rows
+#   rot_round TOOLS SEED   stops a node, damages one of its stores (tests/cluster/rot.c), and starts
+#                          it again. While others write, the node may exit once more. The round then
+#                          restarts it, as systemd would, and counts that in ROT_RESTARTS. At the
+#                          end, all copies must be intact and equal, and must hold everything that
+#                          was acknowledged before. The round prints what happened, and fails if any
+#                          check fails.
 
 rot_writer_() {
     "$1/writer" --nodes "$(cluster_address $CLUSTER_DATA)" --ca "$CLUSTER_CA" --cert "$CLUSTER_CERT" --key "$CLUSTER_KEY" --user anna "${@:2}"

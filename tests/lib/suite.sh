@@ -1,15 +1,19 @@
 # shellcheck shell=bash
 # suite.sh: the frame of a suite (see test.sh). Sourced.
 #
-#   suite_begin NAME [HOOK]    Counts from here; when the script ends, however it does, calls HOOK (clean up), prints the closing line and
-#                              ends with 0 only if no test failed. A script that ends early with an error has failed once more.
-#   check NAME COMMAND...      A test: a command that succeeds. What it said is in $MQ_TMP/out, and shown when it fails.
-#   ok NAME, failed NAME       A test whose outcome the suite knows by itself.
+#   suite_begin NAME [HOOK]    Starts counting tests. However the script ends, it calls HOOK (to
+#                              clean up) and prints the closing line. The exit code is 0 only if no
+#                              test failed. An early exit with an error counts as one more failure.
+#   check NAME COMMAND...      Runs a test, which passes if COMMAND succeeds. The output goes to
+#                              $MQ_TMP/out, and is shown if the test fails.
+#   ok NAME, failed NAME       Record a test whose outcome the suite has determined itself.
 #   skip NAME WHY
-#   until_ SECONDS COMMAND...  Succeeds when the command does in time; $MQ_PATIENCE times as long where the machine is slow (test.sh).
-#   ends CODE COMMAND...       Succeeds when the command ends with that code; a program must within 30 s.
+#   until_ SECONDS COMMAND...  Succeeds if COMMAND succeeds in time. On a slow machine it waits
+#                              $MQ_PATIENCE times as long (test.sh).
+#   ends CODE COMMAND...       Succeeds if COMMAND exits with CODE. A program must exit within 30 s.
 #
-# MQ_TMP is there after suite_begin. What a command of `check` leaves in SUITE_NOTE is told behind its name.
+# MQ_TMP exists after suite_begin. If the command of a `check` sets SUITE_NOTE, `check` prints that
+# note after the test's name.
 
 suite_begin() {
     SUITE_NAME=$1 SUITE_HOOK=${2:-} SUITE_PASSED=0 SUITE_FAILED=0 SUITE_SKIPPED=0 SUITE_NOTE=''

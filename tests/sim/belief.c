@@ -1,8 +1,11 @@
-/* Who takes whose process for gone (raft/host.h, host_peer_lost): most peers of a crashed node notice it after a while, as they do
- * when its connections end and nobody listens; and now and then somebody is told so of a node that lives, one, some, or all. Half
- * of these lose their link to it too, as after a refused dial; the others still hear it, as after a silence.
+/* Decides which node believes that another node's process is gone (raft/host.h, host_peer_lost).
+ * Most peers of a crashed node notice the crash after a while, as they do when its connections end
+ * and its port is closed. Now and then one, some or all peers get the same news about a live node.
+ * Half of them also lose their link to it, as after a refused dial. The others still hear it, as
+ * after a silence.
  *
- * Nothing may come of a wrong belief but an election. Its chance is its own, so that a world without beliefs runs as it did. */
+ * A wrong belief may cause an election and nothing else. Beliefs have their own random numbers, so
+ * they do not change the run of a world without beliefs. */
 #include <string.h>
 
 #include "base/must.h"

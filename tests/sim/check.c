@@ -1,10 +1,14 @@
-/* What must always hold, whatever goes wrong.
+/* The invariants that must hold whatever goes wrong:
  *
- *   one leader a term (of a shard and epoch)             an entry at an index is the same wherever it is applied
- *   state digests at an index are equal                  commit and applied never fall in a life of the engine
- *   a new leader has every entry that was acknowledged   no replica declares itself lost for good
- *   replicated time stays beside the median of the clocks, and no session of a client that is there ends
- *   after healing: everything applied everywhere, recomputed digests equal */
+ *   - A term (of a shard and epoch) has one leader.
+ *   - The entry at an index is the same wherever it is applied.
+ *   - The state digests at an index are equal.
+ *   - The commit and applied indexes never fall in one life of the engine.
+ *   - A new leader has every entry that was acknowledged.
+ *   - No replica declares itself lost for good.
+ *   - Replicated time stays close to the median of the clocks.
+ *   - The session of a live client never ends.
+ *   - After healing, every replica has applied everything, and the recomputed digests are equal. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -96,7 +100,7 @@ void check_acked(struct world *w, uint32_t shard, uint64_t index, uint64_t term)
     c->acked_index = index > c->acked_index ? index : c->acked_index;
 }
 
-/* ---- leaders ------------------------------------------------------------------------------------------ */
+/* ---- leaders ---- */
 
 static void check_leader(struct sim_node *n, const struct shard_view *v)
 {
@@ -121,7 +125,8 @@ static void check_leader(struct sim_node *n, const struct shard_view *v)
     w->stats.elections++;
     world_note(w, "sim: node %u leads shard %u in term %llu, last %llu", n->id, v->shard,
                (unsigned long long)v->term, (unsigned long long)v->last_index);
-    /* A newer leader may have had more acknowledged by now: then this one is only late to notice. */
+    /* A newer leader may have had more entries acknowledged by now. In that case this leader has
+     * only not noticed yet. */
     bool newest = true;
     for (uint32_t i = 0; i < c->leaders_n; i++) {
         newest = newest && c->leaders[i].term <= v->term;
@@ -190,7 +195,7 @@ void check_node(struct sim_node *n)
     host_each_shard(n->host, check_each, n);
 }
 
-/* ---- the end ------------------------------------------------------------------------------------------ */
+/* ---- the end ---- */
 
 bool check_converged(struct world *w, char *why, size_t size)
 {

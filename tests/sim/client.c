@@ -1,9 +1,13 @@
-/* Workload, and the ledger it is held to.
+/* The workload, and the ledger that it is checked against.
  *
- * A client has a session in one shard and does one command after the other: it increments counters and writes keys of its own. An
- * answer that stays out, or says unknown, is followed by the same session and sequence on another node until it is known; sometimes
- * it does not wait and sends twice. What every attempt refused may be given up: then it must never appear. Readers ask any node
- * for counters: a value is never older than what was acknowledged, or read, before the question. */
+ * A client has a session in one shard and sends one command after the other. It increments counters
+ * and writes keys of its own. If an answer is missing or says unknown, the client repeats the same
+ * session and sequence on another node until it knows the outcome. Sometimes it does not wait and
+ * sends twice. It may give up a command if every attempt was refused. That command must then never
+ * appear.
+ *
+ * Readers ask any node for counters. A value is never older than one that was acknowledged or read
+ * before the question. */
 #include "tests/sim/client.h"
 
 #include <inttypes.h>
@@ -17,7 +21,7 @@
 #define THINK_US     15000
 #define ATTEMPTS_MAX 3
 
-/* ---- commands ----------------------------------------------------------------------------------------- */
+/* ---- commands ---- */
 
 static struct client *ledger_setup(struct world *w, uint32_t shard)
 {
@@ -51,7 +55,7 @@ static void next_command(struct client *c)
     op->begun_us = w->now_us;
 }
 
-/* ---- attempts ----------------------------------------------------------------------------------------- */
+/* ---- attempts ---- */
 
 struct attempt {
     struct shard_submit r;
@@ -269,7 +273,7 @@ static void on_client(struct event *e)
     try_once(c);
 }
 
-/* ---- life --------------------------------------------------------------------------------------------- */
+/* ---- life ---- */
 
 void clients_init(struct world *w)
 {

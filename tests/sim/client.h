@@ -1,4 +1,5 @@
-/* Clients of the simulated cluster and the ledger of what they were told (client.c, ledger.c, reader.c, command.c). */
+/* Clients of the simulated cluster and the ledger of what they were told (client.c, ledger.c,
+ * reader.c, command.c). */
 #ifndef MQ_TESTS_SIM_CLIENT_H
 #define MQ_TESTS_SIM_CLIENT_H
 

@@ -1,4 +1,5 @@
-/* What goes wrong: every so often one of the faults that this seed has, on a node or link by chance, for a while. */
+/* Injects faults. Every so often one of this seed's faults hits a random node or link for a
+ * while. */
 #include <string.h>
 
 #include "base/must.h"
@@ -15,7 +16,7 @@ static struct sim_node *any_up(struct world *w)
     return n->up ? n : NULL;
 }
 
-/* ---- links -------------------------------------------------------------------------------------------- */
+/* ---- links ---- */
 
 static void on_uncut(struct event *e)
 {
@@ -55,7 +56,7 @@ static void partition(struct world *w)
     }
 }
 
-/* ---- nodes -------------------------------------------------------------------------------------------- */
+/* ---- nodes ---- */
 
 static void crash(struct world *w, struct sim_node *n, enum crash_kind kind, uint64_t down_us)
 {
@@ -171,7 +172,7 @@ static void transfer(struct world *w)
     }
 }
 
-/* ---- the schedule ------------------------------------------------------------------------------------- */
+/* ---- the schedule ---- */
 
 static void happen(struct world *w, enum sim_fault f)
 {

@@ -1,6 +1,10 @@
-/* LMDB makes its own system calls, and statistics ask for the time. In the executables of this folder those names are ours: a call on a file in a simulated file
- * system goes through its journal (tests/lib/crash_fs.h), time and chance come from the world that runs, all else from the kernel. An executable's symbols come before a
- * library's, so nothing is preloaded; linked as an object, never from an archive. */
+/* LMDB makes its own system calls, and statistics ask for the time. The executables of this folder
+ * define those functions themselves. A call on a file in a simulated file system goes through its
+ * journal (tests/lib/crash_fs.h). Time and random numbers come from the running world. Everything
+ * else goes to the kernel.
+ *
+ * An executable's symbols take precedence over a library's, so nothing is preloaded. This file must
+ * be linked as an object, never from an archive. */
 #include "tests/sim/interpose.h"
 
 #include <fcntl.h>

@@ -1,7 +1,8 @@
-/* The executor of a simulated node: lanes of one or two threads, jobs that take virtual time.
+/* The executor of a simulated node: lanes of one or two threads, and jobs that take virtual time.
  *
- * A job is begun a moment after it was submitted. Its work happens at its begin or at its end, by chance: in between the loop sees other
- * things first, and a crash finds the work done but not told, or not done. A slow disk makes log and sync jobs long. */
+ * A job starts a moment after it was submitted. Its work happens at its start or at its end, at
+ * random. In between, the loop handles other events. So a crash finds the work either done but not
+ * reported, or not done. A slow disk makes log and sync jobs long. */
 #include "base/must.h"
 #include "tests/sim/world.h"
 

@@ -1,5 +1,7 @@
-/* What clients were told, compared with what a replica holds when all is over. (That the replicas are equal is check.c's.)
- * Applied: present. Refused for good: absent. Counters: the sum of the acknowledged, each value answered once. */
+/* Compares the answers that clients got with the data of a replica at the end of the run. (check.c
+ * checks that the replicas are equal.) An applied write must be present. A write that was refused
+ * for good must be absent. A counter must be the sum of the acknowledged increments, and each of
+ * its values must have been answered once. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,7 +60,7 @@ void ledger_counted(struct world *w, uint32_t shard, uint32_t counter, int64_t v
     c->seen[byte] |= bit;
 }
 
-/* ---- queries ------------------------------------------------------------------------------------------ */
+/* ---- queries ---- */
 
 static Mq__QueryResult *query(struct replica *r, const Mq__Query *q)
 {
@@ -102,7 +104,7 @@ static Mq__QueryResult *query_users(struct replica *r, const char *after)
     return query(r, &q);
 }
 
-/* ---- the end ------------------------------------------------------------------------------------------ */
+/* ---- the end ---- */
 
 static void found(struct world *w, uint32_t shard, const char *name, size_t size)
 {

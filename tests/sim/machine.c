@@ -1,5 +1,6 @@
-/* The state machine of a replica, watched: everything goes to storage/ as it is; what was applied is compared between nodes.
- * Some planted faults live here, because they are faults of the table's use. */
+/* Watches the state machine of a replica. Every call goes to storage/ unchanged, and the applied
+ * entries are compared between nodes. Some planted faults are here, because they are wrong uses of
+ * the state machine's table. */
 #include <string.h>
 
 #include "base/must.h"

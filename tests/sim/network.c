@@ -1,8 +1,9 @@
 /* Links between the nodes, and the connections of copies.
  *
- * A link carries frames in order within a channel and direction; control and bulk overtake each other. It loses what is on its way
- * when it breaks, when it is cut in that direction, or (as a fault) at random; it may bring a frame twice. A link that can't
- * carry both ways for a while is noticed as down by both ends, and dialled again. */
+ * A link carries frames in order within a channel and direction. Control and bulk frames overtake
+ * each other. A link loses the frames in flight when it breaks, when it is cut in that direction,
+ * or (as a fault) at random. It may deliver a frame twice. If it cannot carry both directions for a
+ * while, both ends notice that it is down, and it is dialled again. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,7 +32,7 @@ struct copy_frame {
     struct block *frame;
 };
 
-/* ---- links -------------------------------------------------------------------------------------------- */
+/* ---- links ---- */
 
 static struct sim_connection *connection(struct world *w, uint32_t a, uint32_t b)
 {
@@ -207,7 +208,7 @@ static bool host_send(void *arg, node_id to, enum channel channel, struct block 
     return network_send(arg, to, channel, frame);
 }
 
-/* ---- copies ------------------------------------------------------------------------------------------- */
+/* ---- copies ---- */
 
 static void copy_check_free(struct sim_copy *c)
 {
@@ -483,7 +484,7 @@ void network_break_copies(struct world *w)
     }
 }
 
-/* ---- a node goes -------------------------------------------------------------------------------------- */
+/* ---- a node goes ---- */
 
 void network_node_down(struct sim_node *n)
 {

@@ -1,7 +1,8 @@
 /* A simulated node: the product's host and replicas on a file system that forgets.
  *
- * Start: the log is recovered, then every shard is added. Crash: the disk refuses everything, what was under way is run to its end
- * without effect so that its memory comes back, everything is freed, and the file system forgets what it may. */
+ * At a start the node recovers the log and then adds every shard. At a crash the disk refuses
+ * everything. Work under way runs to its end without effect, so that its memory is released. Then
+ * the node frees everything, and the file system forgets what it may. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@ uint32_t node_index(const struct sim_node *n)
     return n->id - 1;
 }
 
-/* ---- clock -------------------------------------------------------------------------------------------- */
+/* ---- clock ---- */
 
 static uint64_t monotonic(struct clock *c)
 {
@@ -36,7 +37,7 @@ static uint64_t wall(struct clock *c)
     return world_wall_ms(n->world) + (uint64_t)n->clock_skew_ms;
 }
 
-/* ---- what the host asks ------------------------------------------------------------------------------- */
+/* ---- what the host asks ---- */
 
 static void on_failed(void *arg, enum status s, const char *message_id, const char *text)
 {
@@ -64,7 +65,7 @@ static void on_applied(void *arg, struct shard *s, uint64_t index)
     (void)index;
 }
 
-/* ---- turns and ticks ---------------------------------------------------------------------------------- */
+/* ---- turns and ticks ---- */
 
 static void plan_tick(struct sim_node *n);
 
@@ -108,7 +109,7 @@ static void plan_tick(struct sim_node *n)
     }
 }
 
-/* ---- start -------------------------------------------------------------------------------------------- */
+/* ---- start ---- */
 
 static void on_restart(struct event *e)
 {
@@ -229,7 +230,7 @@ void node_start(struct sim_node *n)
     plan_tick(n);
 }
 
-/* ---- the end ------------------------------------------------------------------------------------------ */
+/* ---- the end ---- */
 
 static void count_early(void *arg, struct shard *s)
 {

@@ -1,5 +1,6 @@
-/* Faults of our own making, one at a time, to show that the simulator finds each of them. None needs a line of product code: a sync
- * site is made a no-op, or a table (state machine, reads) is used wrongly. (Guards of the engine: tests/unit/raft/test_guard.c.) */
+/* Plants faults, one at a time, to show that the simulator finds each of them. No fault needs a
+ * line of product code. Each turns a sync site into a no-op, or uses a table (state machine, reads)
+ * wrongly. (tests/unit/raft/test_guard.c tests the guards of the engine.) */
 #include <string.h>
 
 #include "tests/sim/world.h"

@@ -1,5 +1,5 @@
-/* Linearizable reads on any node: a counter is never below what was acknowledged, or read, before the question was asked, and never
- * above what was sent. */
+/* Linearizable reads on any node. A counter is never below a value that was acknowledged or read
+ * before the question. It is never above the sum of the increments that were sent. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

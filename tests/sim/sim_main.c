@@ -1,17 +1,29 @@
-/* sim: seeds of whole clusters, one after the other or side by side.
+/* sim: simulates whole clusters, one per seed, one after the other or side by side.
  *
- *   sim --seed N [--seconds S] [--nodes 3|5] [--plant NAME] [--verbose]    one run; prints its trace hash
- *   sim --minutes M [--jobs J] [--from N] [--plant NAME]                   seeds until the time is over; prints totals
- *   sim --count N ...                                                      so many seeds
- *   sim --count N --hang      one thread of a leader stops for ever, nothing else goes wrong
- *   sim --plants [--jobs J]                                                each planted fault until it is found, two minutes at most
- * Nodes take each other's processes for gone, rightly and wrongly, in every other world; --false-beliefs: in each; --no-beliefs: in none.
- * Clocks of a minority are wrong in every other world; --clocks: in each.
- * --sites: two data sites and a witness; one site falls behind, and one is destroyed for good.
- * --members: nodes are replaced, suspended, removed and added all the time.
- * --sealed: the commands of mail shards are encrypted in the log, as in a real cluster.
- * Seeds run in child processes: a crash of it is a violation like any other. Exit code 1 for a violation
- * (with --plant and --plants: for none). */
+ *   sim --seed N [--seconds S] [--nodes 3|5] [--plant NAME] [--verbose]
+ *       Runs one seed and prints its trace hash.
+ *   sim --minutes M [--jobs J] [--from N] [--plant NAME]
+ *       Runs seeds until the time is over and prints totals.
+ *   sim --count N ...
+ *       Runs that many seeds.
+ *   sim --count N --hang
+ *       One thread of a leader stops for ever, and nothing else goes wrong.
+ *   sim --plants [--jobs J]
+ *       Runs each planted fault until it is found, for two minutes at most.
+ *
+ * In every other world, nodes believe that other nodes' processes are gone, rightly and wrongly. In
+ * every other world, the clocks of a minority are wrong.
+ *
+ *   --false-beliefs  Every world has such beliefs.
+ *   --no-beliefs     No world has them.
+ *   --clocks         Every world has wrong clocks.
+ *   --sites          The cluster has two data sites and a witness. One site falls behind, and one
+ *                    is destroyed for good.
+ *   --members        Nodes are replaced, suspended, removed and added all the time.
+ *   --sealed         The commands of mail shards are encrypted in the log, as in a real cluster.
+ *
+ * Seeds run in child processes, and a crash of a child is a violation like any other. The exit code
+ * is 1 for a violation. With --plant and --plants it is 1 if no violation was found. */
 #include <getopt.h>
 #include <malloc.h>
 #include <math.h>
@@ -134,8 +146,7 @@ static int run_one(const struct arguments *a)
     return (stats.violations > 0) != (a->world.plant != NULL) ? 1 : 0;
 }
 
-/* ---- many
- * --------------------------------------------------------------------------------------------- */
+/* ---- many ---- */
 
 struct many {
     const struct arguments *a;

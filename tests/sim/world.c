@@ -1,7 +1,8 @@
-/* Virtual time: a heap of events, one after the other, and a hash over all of them.
+/* Virtual time: a heap of events that run one after the other, and a hash over all of them.
  *
- * A run has two phases. Chaos: anything may go wrong. Healing: nothing new goes wrong, every node is started, and within a stated
- * virtual time all must be answered, applied and equal; then the ledger is compared with what the replicas hold. */
+ * A run has two phases. During chaos anything may go wrong. During healing nothing new goes wrong,
+ * and every node is started. Within a stated virtual time, everything must be answered, applied and
+ * equal. Then the world compares the ledger with the data of the replicas. */
 #include "tests/sim/world.h"
 
 #include <stdarg.h>
@@ -24,7 +25,7 @@ struct world *world_now;
 static char notes[NOTES][SIM_TEXT_MAX];
 static uint64_t notes_n;
 
-/* ---- words -------------------------------------------------------------------------------------------- */
+/* ---- words ---- */
 
 static void note(const struct world *w, const char *text)
 {
@@ -73,7 +74,7 @@ void world_violation(struct world *w, const char *format, ...)
     w->stop = true;
 }
 
-/* ---- chance ------------------------------------------------------------------------------------------- */
+/* ---- chance ---- */
 
 bool world_chance(struct world *w, uint32_t per_million)
 {
@@ -101,7 +102,7 @@ void world_trace(struct world *w, uint64_t a, uint64_t b, uint64_t c)
     XXH3_64bits_update(w->trace, row, sizeof(row));
 }
 
-/* ---- events ------------------------------------------------------------------------------------------- */
+/* ---- events ---- */
 
 static bool before(const struct event *a, const struct event *b)
 {
@@ -209,7 +210,7 @@ static bool step(struct world *w, uint64_t until_us)
     return true;
 }
 
-/* ---- the run ------------------------------------------------------------------------------------------ */
+/* ---- the run ---- */
 
 static void make_shards(struct world *w)
 {
@@ -381,7 +382,7 @@ void world_run(const struct world_options *o, struct world_stats *out_stats, uin
     free(w);
 }
 
-/* ---- what the product may ask the system -------------------------------------------------------------- */
+/* ---- what the product may ask the system ---- */
 
 bool interpose_clock(int clock, struct timespec *out_time)
 {

@@ -1,15 +1,24 @@
-/* A whole cluster on one thread, from one seed: virtual time, nodes on file systems that forget, links that lose, clients that count.
+/* Simulates a whole cluster on one thread, from one seed. The world has virtual time, nodes on file
+ * systems that forget, links that lose frames, and clients that count.
  *
- * world.c    time, events, the trace            node.c     a node: start, crash, what the host asks of it
- * lanes.c    the executor: jobs take time       network.c  links between nodes, connections of copies
- * machine.c  the state machine, watched         client.c   workload and its ledger
- * check.c    what must always hold              fault.c    what goes wrong, and when
- * plant.c    faults of ours, to be found        belief.c   who takes whose process for gone
- * clocks.c   wrong clocks, and replicated time  site.c     a site burns, another is behind
- * hang.c     one thread stops for ever          members.c  members change
+ *   world.c    time, events, the trace
+ *   node.c     a node: start, crash, what the host asks of it
+ *   lanes.c    the executor: jobs take time
+ *   network.c  links between nodes, connections of copies
+ *   machine.c  the state machine, watched
+ *   client.c   the workload and its ledger
+ *   check.c    the invariants
+ *   fault.c    what goes wrong, and when
+ *   plant.c    planted faults that the simulator must find
+ *   belief.c   which node believes that another's process is gone
+ *   clocks.c   wrong clocks, and replicated time
+ *   site.c     one site is destroyed, another is behind
+ *   hang.c     one thread stops for ever
+ *   members.c  members change
  *
- * Everything happens in an event; events of one time run in the order in which they were made. Nothing else is asked: no
- * clock, no address, no thread. The trace hash covers every event and every frame, so two runs of a seed can be compared. */
+ * Everything happens in an event. Events with the same time run in the order in which they were
+ * made. A run depends on no real clock, address or thread. The trace hash covers every event and
+ * every frame, so two runs of a seed can be compared. */
 #ifndef MQ_TESTS_SIM_WORLD_H
 #define MQ_TESTS_SIM_WORLD_H
 

@@ -1,6 +1,7 @@
 #!/bin/bash
-# compose: the images, the lab of docker/compose.yml, and two of the situations of docker/failover-test (all six: docs/proof.sh mail/compose).
-# Without Docker it is skipped; where there is a Docker socket that is a failure.
+# compose: tests the images, the lab of docker/compose.yml, and two situations of
+# docker/failover-test. `docs/proof.sh mail/compose` runs all six. Without Docker the suite is
+# skipped, but it fails if a Docker socket exists and Docker does not answer.
 # seconds: 90
 set -uo pipefail
 export LC_ALL=C

@@ -1,6 +1,7 @@
 #!/bin/bash
-# ctl: clusterctl against a real cluster, without a terminal and with one: it never hangs and never asks back, its output is what it says it is,
-# and events, top, settings and operations tell what really happened.
+# ctl: runs clusterctl against a real cluster, with and without a terminal. clusterctl must never
+# hang or prompt, and its output must have the promised form. Events, top, settings and operations
+# must report what really happened.
 # seconds: 60
 set -uo pipefail
 export LC_ALL=C.UTF-8
@@ -28,7 +29,7 @@ json() { ctl "$@" -o json || true; }
 terminal() { TERM=xterm script -qefc "$*" /dev/null; }
 commands() { "$CTL" complete -- '' | cut -f1 | grep -v '^help$'; }
 
-# ---- what needs no cluster ----------------------------------------------------------------------------------------------
+# ---- what needs no cluster -----------------------------------------------------------------------
 
 every_help() {
     local noun
@@ -89,7 +90,7 @@ else
     skip zsh_reads_its_script 'zsh is not there'
 fi
 
-# ---- a cluster ------------------------------------------------------------------------------------------------------------
+# ---- a cluster -----------------------------------------------------------------------------------
 
 cluster_init "$MQ_TMP" three || exit 1
 read -r first second third <<<"$CLUSTER_NODES"
@@ -208,7 +209,7 @@ check a_reason_is_wanted ends 64 "$CTL" --config "$CLUSTER_CONF" switchover mail
 quiet_pipe() { ctl events 2>"$MQ_TMP/err" | head -n 1 >/dev/null; [[ ! -s $MQ_TMP/err ]]; }
 check a_reader_that_goes_away_is_met_with_silence quiet_pipe
 
-# ---- events ---------------------------------------------------------------------------------------------------------------
+# ---- events --------------------------------------------------------------------------------------
 
 timeout 120 "$CTL" --config "$CLUSTER_CONF" events --follow --since 1s -o ndjson >"$MQ_TMP/follow" 2>"$MQ_TMP/follow.err" </dev/null &
 children+=($!)
@@ -235,7 +236,7 @@ check follow_says_that_it_answers_again until_ 20 grep -q "$leader answers again
 kill "${children[0]}" 2>/dev/null
 check a_moment_that_is_none_is_usage ends 64 "$CTL" --config "$CLUSTER_CONF" events --since yesterday
 
-# ---- top ------------------------------------------------------------------------------------------------------------------
+# ---- top -----------------------------------------------------------------------------------------
 
 load() { while [[ -e $MQ_TMP/load ]]; do ctl dict set prefs n "$RANDOM" --user anna >/dev/null 2>&1; done; }
 touch "$MQ_TMP/load"
@@ -262,7 +263,7 @@ small() { # 60 by 15: no picture of top has more lines, or wider ones
 check top_fits_a_small_terminal small
 rm -f "$MQ_TMP/load"
 
-# ---- settings -------------------------------------------------------------------------------------------------------------
+# ---- settings ------------------------------------------------------------------------------------
 
 check an_unknown_setting_is_usage ends 64 "$CTL" --config "$CLUSTER_CONF" config set raft.preferance no
 check a_value_out_of_bounds_is_usage ends 64 "$CTL" --config "$CLUSTER_CONF" config set raft.checkpoint_interval 1ms
@@ -288,7 +289,7 @@ level() {
 check a_plan_that_changes_nothing_says_so level
 check settings_are_taken_away_again ctl config set raft.preference default --confirm raft.preference --reason CHG-92
 
-# ---- operations -----------------------------------------------------------------------------------------------------------
+# ---- operations ----------------------------------------------------------------------------------
 
 one_index() { # of the copies, and each says which checkpoint of its own it has read
     json verify --deep >"$MQ_TMP/deep" && jq -e '[.data.rows[] | select(.ok and .rows != null and
@@ -363,7 +364,7 @@ check watching_it_ends_well_then ends 0 "$CTL" --config "$CLUSTER_CONF" op watch
 copied() { json op list --node "$frozen" | jq -e '[.data.operations[] | select(.kind == "copy" and .object == "mail" and .outcome == "OK")] | length > 0'; }
 check its_copy_was_an_operation until_ 20 copied
 
-# ---- one refuses, one is frozen, one answers ------------------------------------------------------------------------------
+# ---- one refuses, one is frozen, one answers -----------------------------------------------------
 
 cluster_kill "$first"
 reasons() { # a light that is not green has its reason with it
@@ -404,7 +405,7 @@ kill -CONT "$(cluster_pid "$second")"
 cluster_start "$first"
 check it_is_whole_after_the_outage cluster_wait 60
 
-# ---- nobody answers -------------------------------------------------------------------------------------------------------
+# ---- nobody answers ------------------------------------------------------------------------------
 
 for node in $CLUSTER_NODES; do kill -STOP "$(cluster_pid "$node")"; done
 hangs_not() {

@@ -1,7 +1,9 @@
 #!/bin/bash
-# The demo, with programs built before: real mail in two sites, a leader killed, a shard moved, every record compared. It is left running,
-# and what it says then is tried: each hint names what is there, and what ends it leaves nothing.
-# No time is judged here (docs/proof.sh cluster/demo does that). Without root it is skipped, as Postfix would be.
+# Runs the demo with programs that are already built. The demo sends real mail in two sites, kills a
+# leader, moves a shard and compares every record. The suite leaves it running and tries its hints.
+# Each hint must name something that exists, and the command that ends the demo must leave nothing.
+# The suite does not check the duration; `docs/proof.sh cluster/demo` does. Without root the suite
+# is skipped, because Postfix needs root.
 # seconds: 130
 set -uo pipefail
 export LC_ALL=C

@@ -1,5 +1,6 @@
 #!/bin/bash
-# diskfull: when the disk fills, writes are refused with the reason, reads go on, nothing acknowledged is lost, and all resumes when there is space.
+# diskfull: when the disk is full, the node refuses writes and gives the reason. Reads continue, and
+# nothing acknowledged is lost. Everything resumes when there is space again.
 # seconds: 25
 #
 # Needs a small file system of its own (a loop mount, else tmpfs): as root only.

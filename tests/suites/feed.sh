@@ -1,9 +1,11 @@
 #!/bin/bash
-# feed: mailfeed between a real Dovecot and a cluster that misbehaves: whatever happens, the cluster ends with exactly what
-# doveadm says: mailboxes, UIDs, GUIDs, flags, keywords, MODSEQ, sizes and dates.
+# feed: runs mailfeed between a real Dovecot and a cluster that misbehaves. In every case the
+# cluster must end with exactly what doveadm reports: mailboxes, UIDs, GUIDs, flags, keywords,
+# MODSEQ, sizes and dates.
 # seconds: 130
 #
-# The cluster is tests/cluster/feed_fake_cluster.c: a plain model that checks every rule a feed must keep.
+# The cluster is tests/cluster/feed_fake_cluster.c, a plain model that checks every rule that a feed
+# must follow.
 set -uo pipefail
 . tests/lib/dovecot.sh
 . tests/lib/suite.sh
@@ -34,7 +36,7 @@ if [[ ! $(dovecot_version) =~ ^2\.[34]$ ]]; then
 fi
 USERS=(anna bo carl dora)
 
-# ---- the truth and the model, line by line the same --------------------------------------------------------------
+# ---- the truth and the model, line by line the same ----------------------------------------------
 
 truth() {
     local user
@@ -143,7 +145,7 @@ start_feed() { # HOST
     pids+=("$feed")
 }
 
-# ---- mail ------------------------------------------------------------------------------------------------------
+# ---- mail ----------------------------------------------------------------------------------------
 
 message() { printf 'From: %s@example.org\r\nSubject: %s\r\n\r\n%*s\r\n' "$1" "$2" $((RANDOM % 3000 + 1)) x; }
 pick() { local a=("$@"); echo "${a[RANDOM % ${#a[@]}]}"; }
@@ -170,7 +172,7 @@ random_ops() {
     done >/dev/null 2>&1
 }
 
-# ---- tests -----------------------------------------------------------------------------------------------------
+# ---- tests ---------------------------------------------------------------------------------------
 
 config_errors() {
     local text
@@ -202,7 +204,8 @@ reading() { # its session has begun, and has nothing to do for a second
 }
 gone() { [[ $(state "$1") =~ ^Z?$ ]]; }
 
-# session_ends USER WHO SIGNAL: while the cluster is silent, the user's session is open. The feed or the session gets the signal.
+# session_ends USER WHO SIGNAL: freezes the cluster, so that the user's session stays open. Then it
+# sends SIGNAL to WHO, which is the feed or the session.
 session_ends() {
     local session='' who
     start_feed "looks"
@@ -221,8 +224,9 @@ session_ends() {
     mv "$D/feed-looks.log" "$D/feed-looked.log"
 }
 
-# Dovecot expunges at the end of a session, however it ends, and takes a look for a login. The mailbox Later is one that only
-# ulla's userdb entry says to expunge: no setting that the feed could know protects it.
+# Dovecot expunges at the end of a session, however the session ends. It also counts a read as a
+# login. Only ulla's userdb entry says to expunge the mailbox Later, so no setting that the feed
+# could know protects it.
 looking_changes_nothing() {
     local user box add=''
     DOVECOT_TRAPS=yes dovecot_start "$D/traps" || { bad "Dovecot does not start"; exit 1; }
@@ -273,7 +277,8 @@ flags_of_thousands() {
     same "2500 flags with one MODSEQ, then 1801 expunged" 60
 }
 
-# The index log is lost: HIGHESTMODSEQ falls, and everything is compared. Only the record's HIGHESTMODSEQ stays as high as it was.
+# The index log is lost, so HIGHESTMODSEQ falls and the feed compares everything. Only the record's
+# HIGHESTMODSEQ stays as high as it was.
 lost_index_log() {
     local until=$((SECONDS + 30)) from
     # The message first: its flags then raise HIGHESTMODSEQ to where a new log does not come soon.
@@ -309,8 +314,9 @@ lost_index_log() {
     done
 }
 
-# The feed sleeps while an index log is lost, a client turns MODSEQs on, and they climb over the recorded one: nothing in EXAMINE tells of it.
-# A message has come and another is gone, so that not even the number of messages has changed.
+# While the feed is stopped, an index log is lost and a client turns MODSEQs on. The MODSEQs climb
+# above the recorded one, so EXAMINE shows no sign of the loss. One message arrives and another is
+# removed, so even the number of messages stays the same.
 index_log_that_climbs() {
     local recorded now tries home=$D/dovecot/home
     recorded=$(grep -P '^box\tcarl\tINBOX\t' "$D/model" | cut -f7)
@@ -436,7 +442,8 @@ SH
     if pgrep -f "sleep 1000" -P 1 >/dev/null; then bad "a killed child left something behind"; fi
 }
 
-# Somebody holds bo's index log: who is named, anna's new message comes through meanwhile, and after the lock is gone all is there.
+# A process locks bo's index log. The feed must name that process and still report anna's new
+# message. After the lock is released, the cluster must have everything.
 locked_mailbox() {
     local i messages holder
     message bo before | dovecot_adm save -u bo -m INBOX
@@ -467,7 +474,8 @@ logged() {
     if [[ $i -lt 300 ]]; then ok "$1"; else bad "$1: no line like $2"; fi
 }
 
-# Dovecot cannot read one of carl's mailboxes: it is not taken for deleted, what is wrong is said, and the others are reported.
+# Dovecot cannot read one of carl's mailboxes. The feed must not treat it as deleted. It must log
+# the problem and still report the other mailboxes.
 unreadable_mailbox() {
     local box="$D/dovecot/home"/carl/Maildir/.Work messages mode FEED_NAME=unreadable
     start_feed unreadable
@@ -489,7 +497,8 @@ mounted() {
     mv -T "$1.away" "$1" 2>/dev/null
 }
 
-# carl's mail is away, as on a volume that is not mounted: Dovecot makes a new INBOX, and nothing is deleted. Then it is back.
+# carl's mail is missing, as on a volume that is not mounted. Dovecot makes a new INBOX, but the
+# cluster must delete nothing. Then the mail comes back.
 unmounted() {
     local mail="$D/dovecot/home"/carl/Maildir messages FEED_NAME=unmounted
     start_feed unmounted

@@ -1,6 +1,7 @@
 #!/bin/bash
-# feedcluster: real mail in a real Dovecot, mailfeed, and a real cluster whose leaders are killed meanwhile: at rest every node holds exactly
-# what doveadm says: mailboxes, UIDs, GUIDs, flags, keywords, MODSEQ, sizes and dates; all digests are equal.
+# feedcluster: runs mailfeed between a real Dovecot with real mail and a real cluster, and kills the
+# leaders meanwhile. At rest, every node must hold exactly what doveadm reports: mailboxes, UIDs,
+# GUIDs, flags, keywords, MODSEQ, sizes and dates. All digests must be equal.
 # seconds: 60
 set -uo pipefail
 export LC_ALL=C
@@ -117,7 +118,8 @@ dovecot_adm flags add -u anna '\Flagged' mailbox Big/INBOX all
 sleep 1.5
 dovecot_adm expunge -u anna mailbox Big/INBOX uid 100:1900
 same "2500 messages, one flag command for all, 1801 expunged" 90 "$one"
-# clusterctl mailbox changes: read in pieces, each going on where the one before says, it is the same as read at once.
+# `clusterctl mailbox changes` must give the same result in pages as in one call. Each page starts
+# at the position that the previous page returned.
 start=$(cluster_ctl mailbox show anna Big/INBOX -o json | jq -r .data.mailbox.change)
 dovecot_adm flags add -u anna '\Answered' mailbox Big/INBOX all
 dovecot_adm expunge -u anna mailbox Big/INBOX uid 2001:2100

@@ -1,5 +1,6 @@
 #!/bin/bash
-# fuzz: each parser survives any bytes, for a short while; tests/fuzz/corpus/NAME is where it starts from.
+# fuzz: each parser survives arbitrary bytes in a short run. Each fuzzer starts from
+# tests/fuzz/corpus/NAME.
 # seconds: 260
 #
 # MQ_FUZZ_SECONDS: how long each fuzzer runs (default 15, together never over 140).

@@ -1,5 +1,6 @@
 #!/bin/bash
-# hostile: garbage, half frames, slow, too many and lying clients and peers never stop a node, and each is refused by name.
+# hostile: a node survives garbage, half frames, and clients and peers that are slow, too many or
+# lying. It refuses each of them and names the reason.
 # Crowds of strangers and of clients keep out neither peers nor administrators.
 # seconds: 30
 set -uo pipefail

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Random IMAP operations on a real Dovecot, read from the other site's node: 75 with Dovecot's hints, 75 without and with feed and nodes killed.
-# docs/proof.sh mail/imap-equal, shorter and with sanitizers.
+# Runs random IMAP operations on a real Dovecot and reads the result from the other site's node. 75
+# operations run with Dovecot's hints. Another 75 run without hints, while feed and nodes are
+# killed. This is a shorter `docs/proof.sh mail/imap-equal`, with sanitizers.
 # seconds: 100
 set -uo pipefail
 . tests/lib/dovecot.sh

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Five real processes under load and kill -9, twenty seconds of it: the ledger of every answer agrees with what is there.
-# The two minutes of docs/proof.sh cluster/ledger, shorter and with sanitizers: no figure is judged.
+# Five real processes run for twenty seconds under load and kill -9. The ledger of all answers must
+# agree with the stored data. This is a shorter form of the two-minute
+# `docs/proof.sh cluster/ledger`, with sanitizers. It checks no performance figure.
 # Two of the five run the next release, as in the middle of an upgrade.
 # seconds: 40
 set -uo pipefail

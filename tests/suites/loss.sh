@@ -1,6 +1,7 @@
 #!/bin/bash
-# loss: two mail hosts with a Dovecot and a feed each, in two sites of one cluster: what each site knows of the other, and what
-# `clusterctl report lost-site` says is what the stores really hold.
+# loss: runs two mail hosts in two sites of one cluster, each with a Dovecot and a feed. Each site's
+# knowledge of the other must match what the stores really hold. So must the output of
+# `clusterctl report lost-site`.
 # seconds: 50
 set -uo pipefail
 export LC_ALL=C
@@ -64,7 +65,8 @@ save() { # USER MAILBOX N
     done
 }
 
-# Copies Beijing's users to Shanghai as an administrator would; what was changed in the copy takes a second run.
+# Copies Beijing's users to Shanghai, as an administrator would. A copy that was changed needs a
+# second run.
 copy_all() {
     local user tries
     for user in "${COPIED[@]}"; do
@@ -76,7 +78,8 @@ copy_all() {
     done
 }
 
-# held SITE USER...: what that site's Dovecot holds: user, mailbox GUID, UID, GUID, size, when it was saved.
+# held SITE USER...: lists the messages in that site's Dovecot: user, mailbox GUID, UID, GUID, size
+# and time of saving.
 held() {
     local site=$1 user
     shift
@@ -107,7 +110,7 @@ report_equals_truth() { # NODE
     cmp -s "$D/truth" "$D/listed" && [[ $(jq -r .data.totals.messages "$D/report.json") -eq $(wc -l <"$D/truth") ]]
 }
 
-# ---- two sites --------------------------------------------------------------------------------------------------
+# ---- two sites -----------------------------------------------------------------------------------
 
 cluster_init "$MQ_TMP" five || bad "no cluster"
 # shellcheck disable=SC2086 # names, parted by blanks
@@ -132,7 +135,7 @@ copy_all
 start_feed beijing bj1 bj2
 start_feed shanghai sh1 sh2
 
-# ---- what the feeds say of themselves ------------------------------------------------------------------------------
+# ---- what the feeds say of themselves ------------------------------------------------------------
 
 # The exit code of clusterctl speaks of the whole cluster: the text is what is looked at here.
 ctl_json() { cluster_ctl -o json "$@" 2>&1 || true; }
@@ -151,7 +154,7 @@ cluster_user stranger mail-beijing
 until_ok 20 "the trouble goes" assigned
 ok "and goes when the user has one"
 
-# ---- what each site knows of the other, and what would be lost -------------------------------------------------------
+# ---- what each site knows of the other, and what would be lost -----------------------------------
 
 until_ok 30 "the loss report after the first copies" report_equals_truth bj1
 [[ $(wc -l <"$D/truth") -eq 24 ]] || bad "three users with eight messages each are not copied"
@@ -202,7 +205,7 @@ until_ok 30 "after copying again" report_equals_truth bj2
 [[ $(wc -l <"$D/truth") -eq 26 ]] || bad "anna's two are copied now"
 ok "what is copied is no longer listed"
 
-# ---- deleted at home, and still in the copy ------------------------------------------------------------------------
+# ---- deleted at home, and still in the copy ------------------------------------------------------
 
 dovecot_use "$D/beijing"
 dovecot_adm mailbox delete -u carl -s Work
@@ -218,7 +221,7 @@ until_ok 20 "its copy is deleted as well" really_gone
 until_ok 20 "nothing would be lost with Shanghai again" report_equals_truth bj1
 ok "and is gone when the copy is"
 
-# ---- the site burns ------------------------------------------------------------------------------------------------
+# ---- the site burns ------------------------------------------------------------------------------
 
 kill -KILL "${feed[beijing]}" && wait "${feed[beijing]}" 2>/dev/null
 unset 'feed[beijing]'

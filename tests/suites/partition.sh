@@ -1,6 +1,7 @@
 #!/bin/bash
-# partition: links between real processes are cut, silenced, made one-way and slowed; the majority serves on, the minority says that it cannot,
-# nothing acknowledged is lost, and all copies are equal after healing.
+# partition: cuts, silences and slows the links between real processes, and makes them one-way. The
+# majority must keep serving, and the minority must report that it cannot. Nothing acknowledged may
+# be lost. All copies must be equal after the links heal.
 # seconds: 75
 set -uo pipefail
 export LC_ALL=C
@@ -74,7 +75,7 @@ done
 check a_flapping_node_leaves_a_whole_cluster cluster_wait 30
 check and_all_copies_are_equal cluster_ctl verify --deep
 
-# ---- a firewall that forgets its connections, then a machine that loses power: no FIN or RST ever arrives ----
+# ---- a firewall forgets its connections, then a machine loses power: no FIN or RST arrives ----
 inbound() { # NODE: established connections that others made to it
     local port
     port=$(cluster_address "$1")

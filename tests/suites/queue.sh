@@ -1,6 +1,7 @@
 #!/bin/bash
-# queue: mail through a real Postfix whose postqueue is cut at random: the cluster's items and outcomes are Postfix' own. And the same
-# from the journal, with programs that say what they are told. And what rights it takes to read a queue without being root.
+# queue: sends mail through a real Postfix and truncates postqueue's output at random. The cluster's
+# items and outcomes must equal those of Postfix. The suite checks the same with the journal, using
+# fake programs. It also checks which rights a user other than root needs to read a queue.
 # seconds: 60
 set -uo pipefail
 export CLUSTER_BIN=${CLUSTER_BIN:-$MQ_BUILD_ASAN/bin}

@@ -1,5 +1,6 @@
 #!/bin/bash
-# rot: damaged pages of one store cost a node at most one restart; a copy repairs that store while the others serve.
+# rot: damaged pages of one store cost a node at most one restart. A copy repairs that store while
+# the others serve.
 # seconds: 60
 set -uo pipefail
 export LC_ALL=C

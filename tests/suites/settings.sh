@@ -1,5 +1,6 @@
 #!/bin/bash
-# settings: a node runs with the smallest and with the largest value of each of its settings, and takes the largest command.
+# settings: a node runs with the smallest and with the largest value of each of its settings, and
+# accepts the largest command.
 # seconds: 20
 set -uo pipefail
 export LC_ALL=C

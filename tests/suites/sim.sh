@@ -24,7 +24,7 @@ for i in 0 1 2 3; do
     judge "a seed gives one trace ($i)"
 done
 
-# Seeds that once found something (nodes:seed, and what it was in the history of raft/ and storage/).
+# These seeds (nodes:seed) once found bugs. The history of raft/ and storage/ describes the bugs.
 known=(3:1067 5:224 5:34 5:36 5:38 5:12 5:5032 5:5064 5:5068 3:5087 5:5138 5:5148 5:5172 5:9004 3:9035 5:9070 5:1010808 3:861619 3:361603 3:4111)
 [[ -n $MQ_QUICK ]] && known=("${known[@]:0:3}")
 for one in "${known[@]}"; do

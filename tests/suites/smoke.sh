@@ -1,5 +1,6 @@
 #!/bin/bash
-# smoke: a cluster of real processes founds itself, serves, loses its leader and comes back; what must be refused is, with a message id.
+# smoke: a cluster of real processes founds itself, serves, loses its leader and recovers. It
+# refuses what it must refuse, and gives a message id.
 # seconds: 30
 # quick: yes
 set -uo pipefail

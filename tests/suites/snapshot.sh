@@ -1,5 +1,6 @@
 #!/bin/bash
-# snapshot: a file with every shard's state is taken while writes go on, checked, found out when damaged, and becomes stores again.
+# snapshot: saves every shard's state to a file while writes continue. The suite verifies the file,
+# checks that damage is detected, and restores stores from the file.
 # seconds: 25
 set -uo pipefail
 export LC_ALL=C

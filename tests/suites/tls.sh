@@ -1,6 +1,7 @@
 #!/bin/bash
-# tls: every way into TLS but the right one, tried with openssl at a node's port: each is refused, its reason stands in the node's log,
-# and the node serves on. Then the files a node starts with, the change of certificates while it runs, and what our own clients refuse.
+# tls: tries every wrong way to connect to a node's TLS port, using openssl. The node must refuse
+# each, log the reason and keep serving. The suite then tests the files that a node starts with, a
+# change of certificates while it runs, and what our own clients refuse.
 # seconds: 30
 set -uo pipefail
 export LC_ALL=C
@@ -53,7 +54,9 @@ commonName = optional
 CONF
 "$CLUSTER_BIN/clusterctl" cert ca init --out "$C/other" --name other >/dev/null 2>&1 || exit 1
 
-# make NAME URIS FROM TO USAGE CA: a certificate C/NAME.crt with its key. URIS: comma-separated; FROM, TO: YYYYMMDD, TO also with hhmmssZ; CA "": by itself.
+# make NAME URIS FROM TO USAGE CA: makes the certificate C/NAME.crt and its key. URIS is
+# comma-separated. FROM and TO are YYYYMMDD, and TO may also end in hhmmssZ. If CA is "", the
+# certificate is self-signed.
 make() {
     local name=$1 uris=$2 from=$3 to=$4 usage=$5 ca=$6 signed=()
     {
@@ -93,8 +96,9 @@ check certificates_of_every_kind_are_made certificates
 
 # ---- what comes in ----
 
-# client CERTIFICATE OPTIONS...: openssl s_client that stays if it may: exit code 124 then. "": without a certificate. The node gives
-# up after 5 s on who is let in and says no hello.
+# client CERTIFICATE OPTIONS...: runs openssl s_client. The exit code is 124 if the node keeps the
+# connection open. CERTIFICATE "" connects without a certificate. The node drops an accepted client
+# that sends no hello within 5 s.
 patience=7
 client() {
     local certificate=$1 own=()
@@ -109,7 +113,8 @@ changes_keys() {
 }
 refusals() { sed -n 's/.*event=connection.refused .*refused_total=\([0-9]*\).*/\1/p' "$log" | tail -n 1; }
 
-# refused REASON COMMAND...: the node ends the connection that COMMAND makes, and its log gives a reason that matches.
+# refused REASON COMMAND...: the node must close the connection that COMMAND makes, and log a reason
+# that matches REASON.
 refused() {
     local reason=$1 before lines tries
     shift
@@ -208,7 +213,8 @@ check three_hundred_changes_of_keys_do_no_harm changes_keys
 
 # ---- bytes that are no TLS, or too much of it ----
 
-# raw PRINTF-FORMAT: these bytes, then nothing more; exit code 124 if the node keeps the connection for 7 s.
+# raw PRINTF-FORMAT: sends these bytes and nothing more. The exit code is 124 if the node keeps the
+# connection for 7 s.
 # shellcheck disable=SC2059
 raw() {
     timeout 7 bash -c 'exec 3<>/dev/tcp/${0%:*}/${0##*:} || exit 1; printf "$1" >&3; cat <&3 | head -c 4096 | od -c | head -n 3' \
@@ -222,7 +228,8 @@ check a_greeting_longer_than_any refused 'excessive message size' raw "\x16\x03\
 check SSL_2 refused 'names no protocol|unsupported protocol|version' raw "\x80\x2e\x01\x00\x02\x00\x15\x00\x00\x00\x10$(zeros 37)"
 check half_a_handshake refused 'no handshake within' raw '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03'
 
-# Many who begin and do not go on: they are held for as long as a handshake may take, and nobody else is kept out.
+# Many clients begin a handshake and do not continue. The node keeps them until the handshake
+# timeout, and still lets other clients in.
 half_open() {
     local fds=() fd i lines
     lines=$(wc -l <"$log")
@@ -243,7 +250,8 @@ check four_hundred_half_open_connections_keep_nobody_out half_open
 
 # ---- the files a node starts with ----
 
-# starts_not REASON: the node's configuration is as the caller made it; it ends by itself and says why.
+# starts_not REASON: starts a node with the configuration that the caller prepared. The node must
+# exit by itself and print REASON.
 starts_not() {
     timeout 20 "$CLUSTER_BIN/mailquorumd" --config "$MQ_TMP/third.conf" >"$MQ_TMP/third.out" 2>&1
     local code=$?
@@ -432,7 +440,8 @@ feed=''
 
 # ---- who did it ----
 
-# written EVENT IDENTITY REQUEST COMMAND...: clusterctl with that certificate leaves one such line, with its serial number
+# written EVENT IDENTITY REQUEST COMMAND...: runs clusterctl with that certificate. The node must
+# log exactly one matching line, with the certificate's serial number.
 written() {
     local event=$1 identity=$2 request=$3 lines number tries
     shift 3

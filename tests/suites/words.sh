@@ -1,6 +1,7 @@
 #!/bin/bash
-# words: real clusters lose nodes, sites, links and power, and `status` and `explain` say what happened by its name, what is survived, what to
-# do, and end with the right code.
+# words: real clusters lose nodes, sites, links and power. `status` and `explain` must name what
+# happened, say which failures the cluster survives, and say what to do. They must also exit with
+# the right code.
 # seconds: 120
 set -uo pipefail
 export LC_ALL=C
@@ -16,7 +17,8 @@ cluster_links "$TOOLS/linkproxy" "$MQ_TMP" || exit 1
 # between A B VERB: both links of two nodes
 between() { cluster_link "$1-$2 $3" "$2-$1 $3"; }
 
-# says SECONDS CODE|CODE NODE,... COMMAND... -- PATTERN...: until that command, asked of those nodes, ends with CODE and says every pattern.
+# says SECONDS CODE|CODE NODE,... COMMAND... -- PATTERN...: repeats COMMAND against those nodes
+# until it exits with one of the codes and prints every PATTERN.
 says() {
     local began=${EPOCHREALTIME/./} end=$((SECONDS + $1 * ${MQ_PATIENCE:-1})) want="|$2|" node code pattern all command=() nodes=()
     for node in ${3//,/ }; do nodes+=(--node "$node"); done
@@ -94,7 +96,8 @@ for a in bj1 bj2; do for b in sh1 sh2; do between $a $b cut; done; done
 check cut_data_centres_are_named says 30 10 bj1,bj2,wit1 status -- '^ORANGE .*no connection between beijing and shanghai since' \
     'each site serves the shards that it leads' 'survives the loss of site beijing or shanghai, but NOT of site witness' '[35] of 5 nodes are up, 3 of 3 shards have a leader'
 check the_other_site_s_leader_is_known_by_hearsay says 20 10 bj1,bj2,wit1 explain mail-shanghai -- 'led by sh'
-# the site that does not hear the directory's leader: nobody confirms its view, and it names the cut all the same
+# This site cannot reach the directory's leader, so its view is not confirmed. It must still report
+# the cut link.
 check the_site_without_the_directory_s_leader_names_the_cut_too says 20 12 sh1 status -- '^ORANGE DC_LINK_CUT .*no connection between beijing and shanghai' \
     'view of sh1 is not confirmed: it does not hear bj., which leads the directory.* its side of the network: mail-shanghai'
 check and_explains_who_leads says 20 12 sh1 explain mail-shanghai -- 'led by sh'

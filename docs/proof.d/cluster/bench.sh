@@ -1,4 +1,7 @@
 #!/bin/bash
-# beside etcd 3.7.3, five rounds: at 256 clients >= 5x its puts for message rows, >= 3x for random keys, <= 0.10 of its memory
+# Mailquorum writes faster than etcd 3.7.3 and uses at most a tenth of its memory.
+#
+# The proof runs five rounds. With 256 clients, Mailquorum must reach at least 5 times etcd's puts
+# for message rows, and at least 3 times for random keys.
 set -uo pipefail
 exec tests/bench/versus-etcd "$@"

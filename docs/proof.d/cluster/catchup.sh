@@ -1,8 +1,12 @@
 #!/bin/bash
-# a node misses 1,000,000 records the log no longer has: one snapshot, its connection cut half-way and resumed, < 64 MiB, writes go on
+# A node that missed 1,000,000 records catches up from one snapshot while writes continue.
 #
-# catchup.sh [RECORDS]. Five nodes. sh2 is stopped; a million records of 200 bytes are written; sh2 comes back while a
-# writer of its own goes on. Cutting a connection of another process needs root and a kernel that can (ss -K): else exit 77.
+# The log no longer has these records. The snapshot's connection is cut half-way, and the transfer
+# must resume. Memory use must stay below 64 MiB.
+#
+# catchup.sh [RECORDS]. The proof starts five nodes, stops sh2 and writes a million records of 200
+# bytes. Then sh2 comes back while a separate writer runs. Cutting another process's connection
+# needs root and kernel support (ss -K); without them the proof exits with 77.
 set -uo pipefail
 source tests/lib/cluster.sh
 RECORDS=${1:-1000000}

@@ -1,7 +1,8 @@
 #!/bin/bash
-# Log, checkpoints and installs on disks that forget: nothing acknowledged is lost; each sync left out is found out.
+# Log, checkpoints and installs lose nothing acknowledged on disks that drop unsynced writes.
 #
-# Every sync site of log, store and data directory in the sources must be one that a test made a no-op; a site that no test covers fails.
+# The tests must also detect each omitted sync. For every sync site in the sources of log, store and
+# data directory, a test must turn that sync into a no-op. An uncovered site fails the proof.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 failed=0
@@ -9,7 +10,8 @@ for name in test_log_crash test_store_crash test_data_directory_crash; do
     "$MQ_BUILD/$name" 2>&1 | tee "$MQ_TMP/$name"
     [[ ${PIPESTATUS[0]} -eq 0 ]] || failed=$((failed + 1))
 done
-# Names of sites as the sources give them; a sync under a name of another kind is caught by the second line.
+# Collect the names of the sync sites from the sources. The second command finds syncs whose names
+# have another prefix.
 sites=$(grep -rhoE '"(log|birth|environment|checkpoint|install|data_directory)\.[a-z_.]+"' raft/log*.c storage/*.c node/*.c node/data/*.c | tr -d '"' | sort -u)
 sites+=" $(grep -rhE 'disk_sync(_dir)?\(|env_sync\(|disk_replace_file\(|record_file_write\(' raft storage node | grep -oE '"[a-z_]+\.[a-z_.]+"' | tr -d '"' | sort -u)"
 sites=$(tr ' ' '\n' <<<"$sites" | sort -u)
@@ -22,7 +24,8 @@ for site in $sites; do
         missing+=("$site") && echo "site $site: NOT COVERED"
     fi
 done
-# The store again with the LMDB of Debian 13 (0.9.31), in a container without anything of this machine but the sources.
+# Tests the store again with the LMDB of Debian 13 (0.9.31). The container gets only the sources
+# from this machine.
 debian13() {
     docker version >/dev/null 2>&1 || { said="skipped, no docker daemon here"; return 0; }
     docker/base-image.sh 13 >"$MQ_TMP/image.log" 2>&1 ||

@@ -1,5 +1,8 @@
 #!/bin/bash
-# ./demo.sh ends with 0 in under three minutes; with a byte of a known record changed in a stopped node's store it names node, shard, index
+# ./demo.sh exits with 0 in under three minutes, and it detects a corrupted record.
+#
+# When one byte of a known record changes in a stopped node's store, the demo must name the node,
+# the shard and the index.
 set -uo pipefail
 started=$SECONDS
 MQ_DEMO_BIN=$MQ_BUILD/bin ./demo.sh >"$MQ_TMP/demo.out" 2>&1

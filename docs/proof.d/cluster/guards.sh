@@ -1,5 +1,7 @@
 #!/bin/bash
-# each guard around libraft holds off its fault: shown with it, without it, and its tests fail when it is taken out
+# Each guard around libraft prevents its fault, and its tests fail when the guard is removed.
+#
+# The proof shows each case with the guard and without it.
 set -uo pipefail
 source=tests/unit/raft/test_guard.c
 binary=$MQ_BUILD/test_guard

@@ -1,8 +1,10 @@
 #!/bin/bash
-# each hazard of log, checkpoints, copies and identity has a test of its name, which fails when its rule is taken out
+# Each hazard of log, checkpoints, copies and identity has a test that fails without its rule.
 #
-# The rules of the log (W1-W5) have switches, and their tests run with and without. Every other rule is taken out of a copy of the sources,
-# one edit at a time (file, what, by what); the test must pass before and fail after. An edit that finds nothing to change is a failure.
+# Each test is named after its hazard. The rules of the log (W1-W5) have switches, and their tests
+# run with each rule on and off. The proof removes every other rule from a copy of the sources, one
+# edit at a time (file, old text, new text). The test must pass before the edit and fail after it.
+# An edit that changes nothing is a failure.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 copy=$MQ_TMP/source build=$MQ_TMP/mutants

@@ -1,5 +1,7 @@
 #!/bin/bash
-# five processes, two minutes at >= 500 acknowledged writes a second, >= 15 kill -9: every answer agrees with what is there
+# Every answer agrees with the stored data after five processes ran under load and kill -9.
+#
+# The run takes two minutes, with at least 500 acknowledged writes a second and at least 15 kills.
 set -uo pipefail
 tests/cluster/ledger.sh "$MQ_BUILD" 120 14 2 500 "$MQ_TMP" || { echo "the ledger does not hold"; exit 1; }
 read -r killed leaders alls <"$MQ_TMP/killed"

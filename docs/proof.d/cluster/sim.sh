@@ -1,5 +1,7 @@
 #!/bin/bash
-# Ten minutes of simulated clusters on both cores without a violation; every planted fault found; one seed, one trace.
+# Simulated clusters run for ten minutes on both cores without a violation.
+#
+# The simulator must also find every planted fault, and the same seed must give the same trace.
 set -uo pipefail
 jobs=$(nproc)
 from=$((MQ_SEED % 1000000))

@@ -1,5 +1,8 @@
 #!/bin/bash
-# ./test.sh is green (gcc and clang, ASan and UBSan) in under 25 minutes, and names what had no time; two stores fed one log in other batches, with crashes, are equal
+# ./test.sh passes (gcc and clang, ASan and UBSan) in under 25 minutes.
+#
+# It names the suites for which it had no time. The proof also applies one log to two stores, in
+# different batches and with crashes. The two stores must be equal.
 set -uo pipefail
 started=$SECONDS
 ./test.sh >"$MQ_TMP/test.out" 2>&1

@@ -1,5 +1,8 @@
 #!/bin/bash
-# what happened is said by its name, in the rules' table of situations and by real processes that lose nodes, sites, links and power
+# The cluster reports each failure by its correct name.
+#
+# The proof checks the rules' table of situations. It also checks real processes that lose nodes,
+# sites, links and power.
 set -uo pipefail
 table=$MQ_BUILD/test_rules_situations
 [[ -x $table && -x $MQ_BUILD/linkproxy ]] || { echo "no $table: build it first"; exit 1; }

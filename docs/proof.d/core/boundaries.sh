@@ -1,7 +1,11 @@
 #!/bin/bash
-# every number of every command at 0, 1, 2^31, 2^32-1, 2^48, 2^63, 2^64-1, then 10 million random ones: apply always answers, replicas stay equal
+# Apply always answers and replicas stay equal, whatever numbers a command contains.
 #
-# boundaries.sh [COMMANDS]: so many at random (default 10,000,000), half of them under each of two seeds.
+# The proof sets every number of every command to 0, 1, 2^31, 2^32-1, 2^48, 2^63 and 2^64-1. Then it
+# applies random commands.
+#
+# boundaries.sh [COMMANDS]: COMMANDS is the number of random commands (default 10,000,000). Each of
+# two seeds generates half of them.
 set -uo pipefail
 COMMANDS=${1:-10000000}
 test=$MQ_BUILD/test_boundaries

@@ -1,6 +1,9 @@
 #!/bin/bash
-# Clocks of any minority of voters step by seconds to years: replicated time stays beside the median, no session ends early.
-# core/clocks [MINUTES]
+# Replicated time stays near the median when the clocks of any minority of voters jump.
+#
+# The jumps range from seconds to years. No session may end early.
+#
+#   core/clocks [MINUTES]
 set -uo pipefail
 jobs=$(nproc)
 from=$((MQ_SEED % 1000000))

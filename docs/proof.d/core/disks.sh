@@ -1,9 +1,11 @@
 #!/bin/bash
 # No disk stops a shard: threads that hang, damaged pages, full disks.
 #
-# Simulated: one thread of a leader's node stops for ever, each in turn; every shard acknowledges writes after three election timeouts at
-# most. Real processes: 200 times (or as many as the argument says) a store is damaged, each time in another way; then each node's disk
-# fills to the last byte, the leader's among them, while a ledger writes.
+# In the simulator, each thread of a leader's node in turn stops for ever. Every shard must
+# acknowledge writes again within three election timeouts.
+# With real processes, the proof damages a store 200 times (or as often as the argument says), each
+# time in another way. Then it fills each node's disk to the last byte, the leader's too, while a
+# ledger writes.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 seeds=${1:-200} failed=0

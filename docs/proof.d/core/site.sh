@@ -1,5 +1,7 @@
 #!/bin/bash
-# 1,000 simulated clusters lose any site for good while another one is behind: everything acknowledged is served afterwards
+# 1,000 simulated clusters lose a site for good and still serve everything that was acknowledged.
+#
+# The lost site can be any site, and another site is behind at that moment.
 #
 #   site.sh [SEEDS]
 set -uo pipefail

@@ -1,13 +1,14 @@
 #!/bin/bash
-# the installer on fresh Debian 12 and 13: what it brings, what it leaves alone, what it refuses; needs docker
+# The installer adds, keeps and refuses the right things on fresh Debian 12 and 13 (needs docker).
 set -uo pipefail
 export LC_ALL=C
 docker version >/dev/null 2>&1 || { echo "no docker daemon here"; exit 77; }
 docker/base-image.sh || { echo "the base images could not be made"; exit 77; }
 passed=0 failed=0
 
-# inside VERSION NAME SCRIPT: a fresh container with this tree in /src; the script says what does not hold, if any.
-# ONLY=WORD in the environment: only those whose name has it.
+# inside VERSION NAME SCRIPT: runs SCRIPT in a fresh container with this tree in /src. SCRIPT prints
+# each check that fails. With ONLY=WORD in the environment, only the cases whose NAME contains WORD
+# run.
 inside() {
     [[ $2 == *${ONLY:-}* ]] || return 0
     local id said code started=$SECONDS

@@ -1,5 +1,8 @@
 #!/bin/bash
-# README.md's lab in containers comes up, mail of one data centre is read in the other; six situations three times: nothing lost, right words
+# The container lab of README.md starts, and it loses nothing in six failure situations.
+#
+# Mail of one data centre must be readable in the other. Each situation runs three times, and the
+# cluster must describe it correctly.
 set -uo pipefail
 export COMPOSE_PROJECT_NAME=mqproof$$
 if ! docker version >/dev/null 2>&1; then

@@ -1,5 +1,7 @@
 #!/bin/bash
-# a leader killed with kill -9 is replaced within a tenth of a second (20 runs); 1,000 simulated seeds with false beliefs, none violated
+# The cluster replaces a leader within a tenth of a second after kill -9 (20 runs).
+#
+# The proof also simulates 1,000 seeds with false beliefs. No seed may cause a violation.
 #
 #   early.sh [RUNS] [SEEDS]
 set -uo pipefail
@@ -11,8 +13,8 @@ trap 'kill -CONT $(cat "$CLUSTER_DIR"/*/pid) 2>/dev/null; [[ -z $writer ]] || ki
 
 of_writer() { tr ' ' '\n' <"$MQ_TMP/writer.out" | sed -n "s/^$1=//p" | head -n 1; }
 
-# The leader of mail-beijing killed (or, $2, frozen) under a writer of each millisecond; the longest gap between two answers
-# goes to $GAP.
+# lose_leader RUN killed|frozen: kills or freezes the leader of mail-beijing while a client writes
+# every millisecond. Sets GAP to the longest gap between two answers.
 lose_leader() {
     local old new='' tries what=$2
     cluster_wait 60 || return 1

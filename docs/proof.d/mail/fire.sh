@@ -1,5 +1,8 @@
 #!/bin/bash
-# ./demo.sh five times in a row: a site burns under load, each line of the loss report is true, and what it does not list lies in its window
+# ./demo.sh destroys a site under load five times in a row, and each loss report is correct.
+#
+# Every line of the report must be true. A lost message that the report does not list must lie in
+# the time window that the report states.
 set -uo pipefail
 RUNS=${RUNS:-5}
 of() { sed -n "s/^  $1: //p" "$MQ_TMP/$2.out" | head -n 1; }

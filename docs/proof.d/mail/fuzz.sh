@@ -1,11 +1,16 @@
 #!/bin/bash
-# every parser: its corpus reaches 90 % of its lines, a planted bug is found within a minute, minutes of fuzzing find nothing
+# Minutes of fuzzing find no bug in any parser, but find a planted bug within a minute.
 #
-# fuzz.sh [MINUTES [JOBS]]: fuzzes each target for so long (default 10), so many at a time (default 2). ONLY=NAME: that target alone.
-# MISSED=1: the lines that no input of the corpus runs.
+# The corpus of each parser must also reach 90 % of its lines.
 #
-# A line of the table is a target of tests/fuzz: what it must cover (FILE, or FILE:FUNCTIONS, a regular expression, where a file does
-# more than parse; several with commas), and the bug that is planted in a copy (FILE, and what sed does to it).
+# fuzz.sh [MINUTES [JOBS]]: fuzzes each target for MINUTES (default 10), JOBS targets at a time
+# (default 2). ONLY=NAME runs only that target. MISSED=1 prints the lines that no input of the
+# corpus reaches.
+#
+# Each line of the table names a target of tests/fuzz, the code that it must cover, and a bug to
+# plant. The code is a comma-separated list of FILE or FILE:FUNCTIONS. FUNCTIONS is a regular
+# expression, for a file that does more than parse. The bug is a FILE and a sed script, which
+# changes a copy of that file.
 set -uo pipefail
 export LC_ALL=C
 cd "$(dirname "$0")/../../.." || exit 1
@@ -80,7 +85,7 @@ for source in tests/fuzz/fuzz_*.c; do
     [[ -n ${ONLY:-} || -n ${COVER[${name#fuzz_}]:-} ]] || { echo "tests/fuzz/$name.c has no line here"; failed=$((failed + 1)); }
 done
 
-# ---- coverage --------------------------------------------------------------------------------------------------------
+# ---- coverage ------------------------------------------------------------------------------------
 
 # percent LCOV SPEC: lines run, of the lines of those functions.
 percent() {
@@ -125,9 +130,10 @@ coverage() {
     done
 }
 
-# ---- planted bugs ------------------------------------------------------------------------------------------------------
+# ---- planted bugs --------------------------------------------------------------------------------
 
-# plant NAME: build/fuzz's own commands, for a changed copy of one file, linked before the archive that has the good one.
+# plant NAME: builds the fuzzer with a changed copy of one file, using the commands of build/fuzz.
+# The linker sees the copy before the archive that has the correct file.
 plant() {
     local name=$1 file=${PLANT_FILE[$1]} compile link
     mkdir -p "$MQ_TMP/plant"
@@ -165,7 +171,7 @@ plants() {
     done
 }
 
-# ---- minutes -----------------------------------------------------------------------------------------------------------
+# ---- minutes -------------------------------------------------------------------------------------
 
 fuzz_one() {
     local name=$1 code

@@ -1,9 +1,13 @@
 #!/bin/bash
-# 1,000 random IMAP operations a run on a real Dovecot (2.3 or 2.4 here, 2.4 in Debian 13): the other site's nodes hold what Dovecot says
+# After 1,000 random IMAP operations, the other site's nodes hold what a real Dovecot reports.
 #
-# First, that a look changes nothing in a mail store. Then three seeds, each with Dovecot's hints, without them, and with feed and nodes
-# killed at random. Full synchronisations are counted.
-# OPS and SEEDS make it shorter. In a container of Debian 13 the same with its Dovecot, built and run inside.
+# The proof first checks that reading a mail store does not change it. Then it runs three seeds,
+# each in three modes: with Dovecot's hints, without them, and with random kills of feed and nodes.
+# Each run has 1,000 operations, and the proof counts the full synchronisations. OPS and SEEDS make
+# the proof shorter.
+#
+# The proof uses this machine's Dovecot (2.3 or 2.4). It also builds and runs in a Debian 13
+# container, with the Dovecot 2.4 of that release.
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/lib/debian13.sh

@@ -1,10 +1,16 @@
 #!/bin/bash
-# docs/quickstart.md run verbatim on fresh Debian 12 (three nodes) and 13 (five), with systemd where containers can have it; purge asks first
+# docs/quickstart.md works verbatim on fresh Debian 12 (three nodes) and Debian 13 (five nodes).
 #
-# packages.sh [12|13|all]. Machines are containers on one network: `admin`, the nodes, and `mx1` with a Dovecot of Debian's. Nothing is
-# prepared beyond what the quickstart asks for: names, ssh as root, a Dovecot with two users. MQ_NO_SYSTEMD=1: as if no systemd could
-# start; then a systemctl of a few lines starts the units' ExecStart= by hand, as the unit's user. MQ_PACKAGES=DIR: packages that section 1
-# made before, on the release asked for; it is left out then, and the verdict says so.
+# The proof uses systemd where containers can run it. It also checks that a purge asks first.
+#
+# packages.sh [12|13|all]. The machines are containers on one network: `admin`, the nodes, and `mx1`
+# with Debian's Dovecot. The proof prepares only what the quickstart asks for: host names, ssh as
+# root, and a Dovecot with two users.
+#
+# MQ_NO_SYSTEMD=1 acts as if systemd could not start. A small replacement for systemctl then runs
+# each unit's ExecStart= as the unit's user.
+# MQ_PACKAGES=DIR uses packages that section 1 built earlier on the requested release. The proof
+# then skips section 1, and the verdict says so.
 set -uo pipefail
 export LC_ALL=C
 cd "$(dirname "$0")/../../.." || exit 1
@@ -18,9 +24,10 @@ cleanup() {
 }
 trap cleanup EXIT
 
-# ---- machines ------------------------------------------------------------------------------------------------------
+# ---- machines ------------------------------------------------------------------------------------
 
-# A Debian with what an administrator's machine has: systemd and sshd; mx1 has Dovecot too. They stay for the next run.
+# Builds Debian images with systemd and sshd, as an administrator's machine has them. The image of
+# mx1 also has Dovecot. The images stay for the next run.
 images() {
     local packages='systemd systemd-sysv dbus openssh-server openssh-client ca-certificates' kind
     for kind in machine mailhost; do
@@ -35,7 +42,8 @@ END
 
 networked() { machine "$1" "$2" --network "$RUN" --network-alias "$1"; }
 
-# systemctl of a machine without systemd: start, stop, restart, enable --now, is-active, of a unit's ExecStart= as its User=.
+# Installs a replacement systemctl on a machine without systemd. It supports start, stop, restart,
+# enable --now and is-active. It runs a unit's ExecStart= as the unit's User=.
 by_hand() {
     on "$1" 'cat >/usr/local/sbin/systemctl && chmod 755 /usr/local/sbin/systemctl' <<'END'
 #!/bin/bash
@@ -54,7 +62,7 @@ start() {
     for folder in /var/lib /run; do
         [[ -z $user ]] || install -d -o "$user" -g "$user" "$folder/mailquorum"
     done
-    # Nobody listens for --ask: root starts mailfeed, and that starts its helper itself.
+    # No process listens for --ask here. So root starts mailfeed, which starts its own helper.
     [[ $unit != mailfeed ]] || user=''
     # shellcheck disable=SC2046 # the words of a command line
     setsid setpriv ${user:+--reuid "$user" --regid "$user" --init-groups} $(value ExecStart | sed 's/^[-+!@]*//; s/ --ask [^ ]*//') \
@@ -91,9 +99,10 @@ ssh_everywhere() {
     done
 }
 
-# ---- the quickstart ------------------------------------------------------------------------------------------------
+# ---- the quickstart ------------------------------------------------------------------------------
 
-# blocks SECTION TAG...: the code blocks of that section (0: before the first) that are for everybody or bear one of the tags.
+# blocks SECTION TAG...: prints the code blocks of that section that apply to every setup or have
+# one of the tags. Section 0 is the text before the first section.
 blocks() {
     awk -v want="$1" -v tags=" ${*:2} " '
         /^## [0-9]/ { section = $2 + 0 }
@@ -103,7 +112,8 @@ blocks() {
         inside { print }' docs/quickstart.md
 }
 
-# section N TAG...: runs it in one shell on admin, after what stands before the first section, stopping at what fails.
+# section N TAG...: runs the blocks of section 0 and then those of section N in one shell on admin.
+# The shell stops at the first command that fails.
 section() {
     local code started=$SECONDS
     { echo 'set -e'; blocks 0 "${@:2}"; blocks "$@"; } >"$MQ_TMP/section"
@@ -119,7 +129,7 @@ section() {
     holds "section $1 of the quickstart ran verbatim ($(grep -c . "$MQ_TMP/section") lines, $((SECONDS - started)) s)"
 }
 
-# ---- what must hold -----------------------------------------------------------------------------------------------
+# ---- what must hold ------------------------------------------------------------------------------
 
 nothing_runs() {
     local node
@@ -207,7 +217,8 @@ mail_is_known() {
     holds "the cluster knows what the Dovecot of mx1 holds"
 }
 
-# left MACHINE: what of ours is on it, beside dpkg's own notes and the packages that were copied there.
+# left MACHINE: lists what remains of Mailquorum on the machine. It ignores dpkg's own records and
+# the package files that were copied there.
 left() {
     on "$1" "find / -xdev \( -path /proc -o -path /sys -o -path /var/tmp -o -path /var/log -o -path /root \) -prune -o \
         \( -name '*mailquorum*' -o -name '*mailfeed*' -o -name 'clusterctl*' \) -print; getent passwd mailquorum mailfeed; \
@@ -221,14 +232,14 @@ purge_holds() {
     found=$(left wit1)
     [[ -z $found ]] || fail "purge with the data, as preseeded, left: $found"
     [[ -z $found ]] && holds "purge leaves nothing: no file, no user, no service"
-    # Nobody answers: the data stay, the rest goes.
+    # A non-interactive purge keeps the data and removes the rest.
     on $node 'DEBIAN_FRONTEND=noninteractive apt-get purge -y mailquorumd clusterctl' >"$MQ_TMP/purge" 2>&1 || { tail "$MQ_TMP/purge"; fail "purge"; }
     [[ $(on $node 'ls -A /var/lib/mailquorum | wc -l') -gt 0 ]] || fail "purge deleted data that nobody gave away"
     found=$(left $node | grep -v '^/var/lib/mailquorum\|^mailquorum:')
     [[ -z $found ]] && holds "where nobody can answer, purge keeps the data and their owner, and nothing else" || fail "purge left: $found"
     # Somebody answers, on a terminal.
     node=sh1
-    # They read first: what is typed before the question, apt throws away when it takes the terminal.
+    # Wait for the question: apt discards earlier input when it takes over the terminal.
     on $node '(for i in {1..120}; do ! grep -q "Delete this node" /run/asked || break; sleep 1; done; sleep 1; echo yes; sleep 2) |
         DEBIAN_FRONTEND=readline TERM=xterm timeout 180 script -qefc "apt-get purge -y mailquorumd clusterctl" /run/asked' >"$MQ_TMP/purge" 2>&1
     grep -q "Delete this node's data in /var/lib/mailquorum" "$MQ_TMP/purge" || { tail -n 20 "$MQ_TMP/purge"; fail "purge did not ask"; }
@@ -236,7 +247,7 @@ purge_holds() {
     [[ -z $found ]] && holds "on a terminal purge asks; answered with yes it leaves nothing" || fail "purge, answered with yes, left: $found"
 }
 
-# ---- one release ---------------------------------------------------------------------------------------------------
+# ---- one release ---------------------------------------------------------------------------------
 
 release() {
     local version=$1 layout=$2 machine

@@ -1,5 +1,9 @@
 #!/bin/bash
-# 5,000 messages through two instances of a real Postfix, with deferrals, holds, requeues, deletes, expiries and a postqueue that is cut: items and outcomes equal the log, none closed that lived; 100,000 queued items and the feed's memory
+# After 5,000 messages through a real Postfix, the cluster's items and outcomes match Postfix's log.
+#
+# The run uses two Postfix instances, with deferrals, holds, requeues, deletes, expiries and
+# truncated postqueue output. No item may be closed while it is still queued. The proof also
+# measures the feed's memory with 100,000 queued items.
 set -uo pipefail
 export CLUSTER_BIN=$MQ_BUILD/bin
 MQ_TMP=$MQ_TMP/many tests/cluster/queue_said.sh many 100000 | tee "$MQ_TMP/many.out" || exit

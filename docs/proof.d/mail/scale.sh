@@ -1,10 +1,16 @@
 #!/bin/bash
-# 1,000,000 messages in 2,000 mailboxes from a real Dovecot: time, processor, memory, bytes a record by table, and what 10^9 would cost
+# The cluster takes in 1,000,000 messages in 2,000 mailboxes from a real Dovecot, at measured cost.
 #
-# scale.sh [MESSAGES [MAILBOXES]]. A private Dovecot (Maildir; the bodies are hard links to those of one mailbox, they are not replicated), ten
-# mailboxes a user; three nodes; one mailfeed with default settings, started when Dovecot has indexed everything. What the other site's node
-# holds must equal what doveadm says: the count of every mailbox, and every message of five users drawn at random. Fails too when it
-# takes over 30 minutes or a node or the feed has over 64 MiB of anonymous memory. MQ_MAIL_TMP: where the mail is, /tmp.
+# The proof reports time, processor time, memory and the bytes per record of each table. It also
+# estimates the cost of 10^9 messages.
+#
+# scale.sh [MESSAGES [MAILBOXES]]. The proof runs a private Dovecot (Maildir, ten mailboxes per
+# user), three nodes and one mailfeed with default settings. The bodies are hard links to those of
+# one mailbox and are not replicated. The feed starts when Dovecot has indexed everything.
+#
+# The other site's node must agree with doveadm on the count of every mailbox, and on every message
+# of five random users. The proof also fails if it takes over 30 minutes, or if a node or the feed
+# uses over 64 MiB of anonymous memory. MQ_MAIL_TMP is the directory for the mail (default /tmp).
 set -uo pipefail
 source tests/lib/cluster.sh
 source tests/lib/dovecot.sh
@@ -33,9 +39,10 @@ fail() {
 now_ms() { echo $(($(date +%s%N) / 1000000)); }
 calc() { awk "BEGIN { printf(\"$1\", ($2)) }"; } # FORMAT EXPRESSION
 
-# ---- the mail ---------------------------------------------------------------------------------------------------
+# ---- the mail ------------------------------------------------------------------------------------
 
-# One mailbox with true sizes in the names (as deliveries write them), dates of ten years, flags and keywords.
+# Makes one mailbox with flags, keywords and dates that span ten years. The file names contain the
+# true sizes, as after a real delivery.
 make_model() {
     local cur=$1/cur i name size flags
     mkdir -p "$cur" "$1/new" "$1/tmp"
@@ -71,9 +78,10 @@ make_mail() {
     [[ $(id -u) -ne 0 ]] || chown -R "$DOVECOT_MAIL_UID:$DOVECOT_MAIL_GID" "$HOST/d/home"
 }
 
-# ---- what is measured -------------------------------------------------------------------------------------------
+# ---- what is measured ----------------------------------------------------------------------------
 
-# Seconds of processor: cpu PID own|children|all of one process (children: those that have ended), and of Dovecot with all below it.
+# cpu PID own|children|all: prints the processor seconds of one process. "children" counts only
+# those that have ended. cpu_dovecot prints the sum for Dovecot and all its descendants.
 cpu() {
     awk -v what="$2" -v hz="$(getconf CLK_TCK)" '{ sub(/.*\) /, ""); own = $12 + $13; children = $14 + $15
         printf "%.2f", (what == "own" ? own : what == "children" ? children : own + children) / hz }' "/proc/$1/stat" 2>/dev/null
@@ -86,14 +94,17 @@ cpu_dovecot() {
         echo
     done | awk '{ s += $1 } END { printf "%.2f", s }'
 }
-# Bytes that a process has handed to write calls: of a follower nearly all for log and store. (write_bytes counts whole folios of the page
-# cache, ten times as much here, whatever of them the disk gets.)
+# Prints the bytes that a process has passed to write calls. On a follower, nearly all of them go to
+# the log and the store. write_bytes would show ten times as much here: it counts whole folios of
+# the page cache, however little of them reaches the disk.
 written_bytes() { awk '$1 == "wchar:" { print $2 }' "/proc/$1/io"; }
-# Dovecot's caches of sizes and dates: each round begins without them, as a store does whose mail nobody read by IMAP.
+# Prints the size of Dovecot's caches of sizes and dates. Each round begins without these caches,
+# like a store whose mail was never read by IMAP.
 cache_kib() { find "$HOST/d/home" -name dovecot.index.cache -printf '%s\n' | awk '{ s += $1 } END { printf "%d", s / 1024 }'; }
 anon_kib() { cat "${@/%//status}" 2>/dev/null | awk '/^RssAnon/ { s += $2 } END { print s + 0 }'; }
 
-# Each half second: anonymous memory of the feed's children together and how many they are, and of Dovecot.
+# Records three figures every half second: the total anonymous memory of the feed's children, their
+# number, and Dovecot's anonymous memory.
 sample_others() {
     local children dovecot
     while sleep 0.5; do
@@ -114,7 +125,7 @@ segments() { # the highest number of a segment in a node's log, from the heads o
     for file in "$CLUSTER_DIR/$1"/data/log/*; do od -An -t u8 -j 48 -N 8 "$file" 2>/dev/null; done | sort -n | tail -n 1 | tr -dc 0-9
 }
 
-# ---- the run ----------------------------------------------------------------------------------------------------
+# ---- the run -------------------------------------------------------------------------------------
 
 start_mail() {
     local from
@@ -144,7 +155,8 @@ start_cluster() {
     } >"$R/feed.conf"
 }
 
-# From the feed's start until the other site's node has everything; sets TOOK_MS. A line in progress.out each look.
+# Starts the feed and waits until the other site's node has everything. Sets TOOK_MS. Each poll adds
+# a line to progress.out.
 synchronise() {
     local mailboxes messages started pids=() node
     started=$(now_ms)
@@ -195,7 +207,7 @@ equal() {
     echo "equal on sh1: GUID, count, UIDNEXT and HIGHESTMODSEQ of $MAILBOXES mailboxes, and all $MAIL_RECORDS records of ${chosen[*]}"
 }
 
-# ---- figures ----------------------------------------------------------------------------------------------------
+# ---- figures -------------------------------------------------------------------------------------
 
 of() { sed -n "s/.* $2=\([0-9]*\).*/\1/p" <<<" $1"; } # LINE WORD: its number
 per() { calc %.1f "$1 / $MESSAGES"; }
@@ -258,7 +270,8 @@ show_billion() {
     echo "  verify --deep: $VERIFY_MS ms here, from memory = $(calc %.0f "$VERIFY_MS * 1e9 / $MESSAGES / 60000") min"
 }
 
-# Round N: a new cluster and a feed from nothing over the same mail; one line of figures goes to rounds.out.
+# run_round N: starts a new cluster and a new feed on the same mail. It adds one line of figures to
+# rounds.out.
 run_round() {
     local n=$1 node leader caches dovecot_before used written feed_own feed_children dovecot_cpu rate
     R=$MQ_TMP/r$n

@@ -1,5 +1,8 @@
 #!/bin/bash
-# a locked mailbox, a doveadm that hangs, a feed without a node, a node without a quorum: each named in status, in words that say what to do
+# `status` names each of four problems and says what to do about it.
+#
+# The problems are a locked mailbox, a doveadm that hangs, a feed without a node, and a node without
+# a quorum.
 set -uo pipefail
 export LC_ALL=C
 CLUSTER_BIN=$MQ_BUILD/bin
@@ -16,7 +19,8 @@ D=$HOST
 fail() { echo "$*"; exit 1; }
 NAMED=()
 
-# named SECONDS WHAT NODE PATTERN CODE: status on NODE has a line like PATTERN and a next step, and ends with CODE.
+# named SECONDS WHAT NODE PATTERN CODE: waits until `status` on NODE prints a line that matches
+# PATTERN, gives a next step, and exits with CODE.
 named() {
     local until=$((SECONDS + $1)) code
     while :; do

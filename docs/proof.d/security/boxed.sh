@@ -1,8 +1,12 @@
 #!/bin/bash
-# mailfeed under systemd follows Dovecot 2.3 and 2.4 and Postfix; whoever takes it over writes no crontab, reads no node's key and no other memory
+# mailfeed follows Dovecot 2.3, Dovecot 2.4 and Postfix from a systemd sandbox that stops attacks.
 #
-# boxed.sh [12|13|all]. A mail host is a container with systemd; the cluster runs beside it. Then a program that tries the three runs in
-# the sandbox of each unit, and without one, where it must succeed.
+# An attacker who takes over mailfeed cannot write a crontab, read a node's key, or read the memory
+# of another process.
+#
+# boxed.sh [12|13|all]. The mail host is a container with systemd, and the cluster runs beside it. A
+# program tries the three attacks in the sandbox of each unit. It also runs without a sandbox, where
+# it must succeed.
 set -uo pipefail
 export LC_ALL=C
 cd "$(dirname "$0")/../../.." || exit 1
@@ -18,7 +22,7 @@ finish() {
 trap finish EXIT
 SAID=()
 
-# ---- the mail host -------------------------------------------------------------------------------------------------
+# ---- the mail host -------------------------------------------------------------------------------
 
 image() {
     local libraries='libssl3 libuv1'
@@ -29,7 +33,8 @@ RUN apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y --no
 IMAGE
 }
 
-# Nothing is delivered: what is sent waits in the queue. No port is opened, for the host's network is used.
+# This Postfix delivers nothing, so sent mail waits in the queue. It opens no port, because the
+# container uses the host's network.
 postfix_before() {
     on mx1 'postconf -e "relayhost = [127.0.0.1]:1" "mydestination =" "inet_interfaces = loopback-only" && postconf -MX smtp/inet &&
         systemctl restart postfix && printf "Subject: waits\n\nx\n" | sendmail -f anna@example.org bo@far.example'
@@ -51,9 +56,10 @@ interval = 1s
 CONF
 }
 
-# ---- who has taken over a process ------------------------------------------------------------------------------------
+# ---- who has taken over a process ----------------------------------------------------------------
 
-# attack PID KEY: a line for each thing that it can do. The process is Dovecot's, and knows passwords.
+# attack PID KEY: prints a line for each attack that succeeds. PID is a Dovecot process that knows
+# passwords.
 attack() {
     on mx1 'cat >/usr/local/bin/attack && chmod 755 /usr/local/bin/attack' <<'PERL'
 #!/usr/bin/perl
@@ -76,7 +82,7 @@ boxed_run() {
         rm -f /run/taken && systemctl daemon-reload && systemctl start taken; cat /run/taken"
 }
 
-# ---- what must hold --------------------------------------------------------------------------------------------------
+# ---- what must hold ------------------------------------------------------------------------------
 
 scores() {
     local unit score

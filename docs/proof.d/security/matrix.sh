@@ -1,5 +1,8 @@
 #!/bin/bash
-# every request by every kind of certificate, on its own object and on another's, as docs/security.md says; each refusal leaves a line with its author
+# Each kind of certificate may make exactly the requests that docs/security.md allows.
+#
+# Each certificate tries every request, on its own object and on another's. Each refusal must leave
+# a log line that names the requester.
 set -uo pipefail
 export CLUSTER_BIN=$MQ_BUILD/bin
 . tests/lib/cluster.sh

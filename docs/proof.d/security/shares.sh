@@ -1,5 +1,5 @@
 #!/bin/bash
-# one certificate fills each table that certificates share, and another one still gets its first place
+# When one certificate fills a shared table, another certificate still gets its first entry.
 #
 # Three parts: docs/shares.md names every maximum (tests/house/messages.sh); the tests fill the
 # tables by themselves; then a host of a running cluster names stores until it is refused.

@@ -1,5 +1,7 @@
 #!/bin/bash
-# crowds of strangers and of greedy clients change no leader and keep nobody out, with Debian 12's libuv and with 13's
+# Crowds of strangers and greedy clients cause no leader change and lock out no other client.
+#
+# The proof covers the libuv of Debian 12 and that of Debian 13.
 #
 # strangers.sh [SECONDS]: three nodes. Rounds of SECONDS (default 10) each, in turn without and with
 # a crowd of 400 to 1,500 connections: strangers that reconnect, are slow or say nothing, from one

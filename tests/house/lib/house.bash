@@ -1,6 +1,7 @@
-# house.bash: what the house tests share. Each is `NAME.sh [SOURCE [BUILD]]`, by default of the tree that it
-# is in, and its build/gcc. It prints one line a violation
-# (`file:line: what and which rule`), then how many files it looked at, and exits 1 if there was any.
+# house.bash: shared code of the house tests. Each test runs as `NAME.sh [SOURCE [BUILD]]`. The
+# defaults are the tree that contains the test, and that tree's build/gcc. A test prints one line
+# per violation (`file:line: what and which rule`), then the number of files that it checked. It
+# exits with 1 if it found a violation.
 set -uo pipefail
 export LC_ALL=C
 RULE=$(basename "$0" .sh)
@@ -10,7 +11,8 @@ BUILD=${2:-$SOURCE/build/gcc}
 ROOMS='base|proto|storage|raft|node|ctl'
 cd "$SOURCE" || exit 2
 
-# Our own files below the given folders that match the given names: source_files 'base proto' '*.c' '*.h'
+# Lists our own files below the given folders that match the given names:
+#   source_files 'base proto' '*.c' '*.h'
 source_files() {
     local folders=() folder names=() pattern
     for folder in $1; do [[ ! -d $folder ]] || folders+=("$folder"); done

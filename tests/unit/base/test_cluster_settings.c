@@ -1,4 +1,5 @@
-/* The cluster's settings: each row has a good default and bounds; values are written as they are read. */
+/* Tests the cluster's settings. Each row has a valid default and bounds. Values are written in the
+ * form in which they are read. */
 #include "base/cluster_settings.h"
 
 #include "base/setting_text.h"

@@ -1,5 +1,6 @@
-/* Settings: values with units, unknown names with a suggestion, files with their mistakes by line. The grammar here is a small
- * stand-in for inih's ini_parse_stream (base/ is not linked with it); tests/unit/ctl reads through the real one. */
+/* Tests settings: values with units, suggestions for unknown names, and mistakes in files with
+ * their line. The grammar here is a small stand-in for inih's ini_parse_stream, because base/ is
+ * not linked with inih. tests/unit/ctl reads through the real parser. */
 #include "base/settings.h"
 
 #include "base/suggestion.h"

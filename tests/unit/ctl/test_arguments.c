@@ -1,4 +1,5 @@
-/* The table of commands and its parser: every row can be called, helped and refused; nothing is abbreviated or guessed. */
+/* Tests the table of commands and its parser. Every command can be called, has help, and can be
+ * refused. The parser accepts no abbreviation and guesses nothing. */
 #include "ctl/arguments.h"
 
 #include "ctl/help.h"

@@ -1,4 +1,5 @@
-/* From a status view to what is said: who is up, who leads, which message; and never an old value for what is not known. */
+/* Tests what clusterctl reports from a status view: which nodes are up, which one leads, and which
+ * message appears. It never shows an old value in place of an unknown one. */
 #include "ctl/cluster_view.h"
 
 #include "ctl/lag_eta.h"

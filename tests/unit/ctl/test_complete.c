@@ -1,4 +1,5 @@
-/* Completion: every row can be reached word by word, and every value is offered where the table says there is one. */
+/* Completion: every row can be reached word by word, and every value is offered where the table
+ * says there is one. */
 #include "ctl/complete.h"
 
 #include "ctl/arguments.h"

@@ -1,4 +1,5 @@
-/* clusterctl as a whole where no node is needed: init, cert, usage, configuration; and the answers when nobody is there. */
+/* Tests clusterctl as a whole where it needs no node: init, cert, usage and configuration. Also
+ * tests its answers when no node is reachable. */
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,4 +1,5 @@
-/* Manual pages: every row and every flag is on a page, and nothing of the text is taken for roff. */
+/* Tests the manual pages. Every command and every flag is on a page, and roff takes none of the
+ * text for markup. */
 #include "ctl/manual.h"
 
 #include "base/man_page.h"

@@ -1,5 +1,6 @@
-/* Commands whose answer comes in pages, as whole programs before a scripted cluster: the pages make up the whole, a limit ends the
- * reading, and an answer that has more behind it without saying where is an error, not the end. (Queues: test_queue_read.c.) */
+/* Tests commands whose answer comes in pages, as whole programs against a scripted cluster. The
+ * pages add up to the whole answer, and a limit ends the reading. An answer that announces more
+ * without saying where is an error, not the end. (test_queue_read.c covers queues.) */
 #include "ctl/page.h"
 
 #include <stdlib.h>
@@ -13,8 +14,8 @@
 struct page {
     unsigned rows[ROWS_MAX]; /* their numbers; 0: none */
     bool more;
-    unsigned
-        after; /* of answers that say apart from their rows where the next page begins; 0: nowhere */
+    /* Where the next page begins, for answers that give this apart from their rows; 0: nowhere. */
+    unsigned after;
 };
 static struct page pages[4];
 static unsigned pages_n, asked;

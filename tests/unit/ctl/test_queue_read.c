@@ -1,4 +1,5 @@
-/* Queues and items read in pages: together they are the whole, and an answer that does not go on is an error, not the end. */
+/* Tests reading queues and items in pages. The pages add up to the whole list. An answer that makes
+ * no progress is an error, not the end. */
 #include "ctl/queue_read.h"
 
 #include <stdarg.h>

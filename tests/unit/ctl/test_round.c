@@ -1,4 +1,5 @@
-/* How a round's time is shared: silent nodes do not use it up, and nobody is waited for beyond its end. */
+/* Tests how a round shares its time. Silent nodes do not use it up, and the round waits for no node
+ * beyond its end. */
 #include "ctl/round.h"
 
 #include "tests/lib/check.h"

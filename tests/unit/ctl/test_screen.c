@@ -1,4 +1,5 @@
-/* Screens: columns that line up whatever the script, names that cannot move a cursor, and an envelope that always has every field. */
+/* Tests screens. Columns line up in any writing system, names cannot move the cursor, and the
+ * envelope always has every field. */
 #include "ctl/screen.h"
 
 #include "ctl/ctl.h"

@@ -1,5 +1,6 @@
-/* The file of `snapshot save`: what was written is read back; any byte changed, cut off or added is found; nothing is overwritten and
- * nothing unfinished keeps a name. */
+/* Tests the file of `snapshot save`. The reader returns the data that was written, and detects any
+ * changed, missing or added byte. The writer overwrites nothing and leaves no unfinished file
+ * behind. */
 #include "ctl/snapshot_file.h"
 
 #include <signal.h>

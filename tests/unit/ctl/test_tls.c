@@ -1,5 +1,6 @@
-/* proto/tls.c with certificates from ctl/cert.c: who gets in, who does not and what is said; bytes in pieces of any size; and the
- * client engine over it. Stands here because a unit test of proto/ cannot make certificates. */
+/* Tests proto/tls.c with certificates from ctl/cert.c: who gets in, who is refused, and with which
+ * message. Also tests bytes in pieces of any size, and the client engine over TLS. The file is here
+ * because a unit test of proto/ cannot make certificates. */
 #include "proto/tls.h"
 
 #include <errno.h>

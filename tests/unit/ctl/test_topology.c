@@ -1,4 +1,5 @@
-/* topology.ini, through inih: what is refused and why, what is filled in, what is warned about, and the founding drawn from it. */
+/* Tests topology.ini, through inih: refusals and their reasons, defaults, warnings, and the
+ * founding record that is made from the file. */
 #include "ctl/topology.h"
 
 #include "ctl/topology_founding.h"

@@ -1,5 +1,5 @@
-/* Whose a data directory is (I4), that every start is a new life (I2), and that a damaged small
- * file is noticed. */
+/* Tests who owns a data directory (I4), that every start is a new life (I2), and that the node
+ * notices a damaged small file. */
 #include "tests/lib/check.h"
 #include "tests/lib/remove_tree.h"
 

@@ -1,6 +1,6 @@
-/* docs/security.md says who may do what. Each cell of its tables is compared with node/rights.c, and
- * each message of the wire must have a row there. docs/proof.sh security/matrix does the same with
- * real certificates. */
+/* docs/security.md says who may do what. Each cell of its tables is compared with node/rights.c,
+ * and each message of the wire must have a row there. docs/proof.sh security/matrix does the same
+ * with real certificates. */
 #include "tests/lib/rights_table.h"
 
 #include "node/rights.h"

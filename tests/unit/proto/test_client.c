@@ -1,4 +1,5 @@
-/* The client engine against a hand-written node: without TLS here (tests/unit/ctl/test_tls.c has both together). */
+/* Tests the client engine against a hand-written node, without TLS. tests/unit/ctl/test_tls.c tests
+ * the engine with TLS. */
 #include "proto/client.h"
 
 #include "proto/frame.h"

@@ -1,4 +1,5 @@
-/* Frames: what is encoded comes back, half a frame waits, and nothing over a limit gets past the head. */
+/* Tests frames. An encoded frame decodes to the same data, half a frame waits for the rest, and a
+ * frame over a limit is refused at its head. */
 #include "proto/frame.h"
 
 #include "tests/lib/check.h"

@@ -1,4 +1,5 @@
-/* The list of revoked certificates: what it takes, and that nothing in it is taken for something else. */
+/* Tests the list of revoked certificates: which input it accepts, and that it mistakes no entry for
+ * another. */
 #include "proto/revoked.h"
 
 #include <stdio.h>

@@ -23,7 +23,10 @@
 #endif
 #define SHARD 7u
 
-/* ---- a toy state machine: it remembers how many entries and what sum of bytes it saw; durable = its checkpoint fields ---- */
+/* ---- a toy state machine ---- */
+
+/* The toy remembers how many entries it saw and the sum of their bytes. Its checkpoint fields are
+ * its durable state. */
 
 #define TOY_SKIPS 4
 

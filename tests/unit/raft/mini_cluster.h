@@ -1,14 +1,17 @@
-/* A few engines on one thread, with logs in memory, a disk that forgets what was not synced, and
- * a network that does what it is told: the smallest thing in which a fault of the engine shows.
+/* A few engines on one thread, with logs in memory. The disk forgets what was not synced, and the
+ * test controls the network. This is the smallest setup that shows a fault of the engine.
  *
- * Happy path: mini_init() -> mini_run() a while (deliver, sync, tick, apply) -> look at the
- * engines and at c->violation -> mini_deinit(). What must never be is written down in
- * c->violation, the first one only, so that a test may expect it. What is checked: one leader a
- * term; no node writes below what it committed or lacks; commit indexes never fall in one life;
- * whatever two nodes apply at an index is the same.
+ * Happy path: mini_init() -> mini_run() a while (deliver, sync, tick, apply) -> look at the engines
+ * and at c->violation -> mini_deinit(). The cluster records only the first violation in
+ * c->violation, so that a test may expect it. It checks these rules:
  *
- * Disk: term/vote and entries are records in one order; a sync makes a prefix of them durable; a
- * crash keeps a random prefix of what was not. Messages wait for the last term/vote record
+ *   - A term has one leader.
+ *   - No node writes below what it committed or lacks.
+ *   - Commit indexes never fall in one life.
+ *   - Any two nodes apply the same entry at an index.
+ *
+ * On the disk, term/vote and entries are records in one order. A sync makes a prefix of them
+ * durable. A crash keeps a random prefix of the rest. Messages wait for the last term/vote record
  * before them (U5). Replica ids are 1, 2, 3, ... */
 #ifndef MQ_TESTS_UNIT_RAFT_MINI_CLUSTER_H
 #define MQ_TESTS_UNIT_RAFT_MINI_CLUSTER_H

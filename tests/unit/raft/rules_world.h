@@ -1,5 +1,6 @@
-/* A small world for tests of the rules: bj1 bj2 sh1 sh2 wit1 and two shards, as one of them sees it, whole; and the verbs that break it.
- * Ages are in milliseconds. */
+/* A small world for tests of the rules: bj1 bj2 sh1 sh2 wit1 and two shards, as one of the nodes
+ * sees them. The world starts healthy, and the functions here break it. Ages are in
+ * milliseconds. */
 #ifndef MQ_TESTS_UNIT_RAFT_RULES_WORLD_H
 #define MQ_TESTS_UNIT_RAFT_RULES_WORLD_H
 

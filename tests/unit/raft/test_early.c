@@ -1,4 +1,5 @@
-/* The rules of an early campaign: who is gone, who goes first, when it fires and when it is over. */
+/* Tests the rules of an early campaign: who is gone, who goes first, and when it starts and
+ * ends. */
 #include "raft/rules/early.h"
 #include "raft/rules/loss.h"
 #include "tests/lib/check.h"

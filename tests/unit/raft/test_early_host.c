@@ -1,5 +1,6 @@
-/* Early campaigns of three hosts: a killed leader is replaced long before any timer, a false belief of one changes nothing, one
- * of a majority costs an election and nothing else. The clock is the test's. */
+/* Tests early campaigns of three hosts. A killed leader is replaced long before any timer fires. A
+ * false belief of one host changes nothing. A false belief of a majority costs an election and
+ * nothing else. The test controls the clock. */
 #include "tests/unit/raft/host_world.h"
 
 #define ELECTION_MS 500 /* the least time by timers alone */

@@ -1,8 +1,11 @@
-/* Short runs of random chaos, one seed each: loss, doubles, old messages, cuts, crashes that
- * forget what was not synced, slow disks, snapshots with little trailing, failing installs,
- * transfers, injected heartbeats, false beliefs that a leader is gone. mini_cluster.h watches for two leaders of a term, different
- * entries at one index, and commit indexes that fall; afterwards all heals, and every node must
- * get everything that was ever committed. MQ_SEED repeats a run, MQ_RUNS makes it longer. */
+/* Short runs of random chaos, with one seed each. The network loses, duplicates and delays
+ * messages, and links are cut. Crashes forget what was not synced, disks are slow, snapshots keep
+ * few trailing entries, and installs fail. The runs also have transfers, injected heartbeats, and
+ * false beliefs that a leader is gone.
+ *
+ * mini_cluster.h watches for two leaders of a term, different entries at one index, and commit
+ * indexes that fall. Afterwards everything heals, and every node must get every entry that was ever
+ * committed. MQ_SEED repeats a run, and MQ_RUNS makes it longer. */
 #include "tests/unit/raft/mini_cluster.h"
 
 #define CHAOS_MS 3000u
@@ -118,7 +121,8 @@ static void chaos_leaders(struct mini_cluster *c, struct totals *t)
     }
 }
 
-/* Any replica takes its leader for gone, and may campaign at once, ahead of every timer and rank. */
+/* Any replica may believe that its leader is gone and campaign at once, ahead of every timer and
+ * rank. */
 static void chaos_beliefs(struct mini_cluster *c, struct totals *t)
 {
     for (uint32_t i = 0; i < c->n; i++) {

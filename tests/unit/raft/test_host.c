@@ -1,5 +1,5 @@
-/* Three hosts: a write is applied everywhere, a read sees it, a killed leader is replaced, everybody starts again from disk, a lagging
- * replica gets a copy. */
+/* Tests three hosts. A write is applied everywhere, and a read sees it. A killed leader is
+ * replaced. All hosts restart from disk. A lagging replica gets a copy. */
 #include "tests/unit/raft/host_world.h"
 
 static void a_write_is_applied_everywhere_and_a_read_sees_it(void)
@@ -169,8 +169,9 @@ static void wait_for(uint32_t node, enum status want)
     check_equal();
 }
 
-/* What is missing comes back: the environment is whole, and no copy may take its place. Nor may one when this happens again and
- * again, and the segment in use fills: three entries hold back nothing of the log. */
+/* The environment cannot be opened for a while, but it is intact, so no copy may replace it. The
+ * same holds when this happens repeatedly and the current segment fills up: three entries hold back
+ * nothing of the log. */
 static void check_waits(enum status want, int times)
 {
     begin();
@@ -207,14 +208,16 @@ static uint64_t copies_after_missing(int entries)
     return copies;
 }
 
-/* Each of these entries is a block of the log by itself, so that they hold back far more of it than they have bytes. */
+/* Each of these entries takes a whole block of the log. So they hold back far more of the log than
+ * their own size. */
 static void entries_are_kept_for_a_voter_until_they_hold_back_too_much(void)
 {
     CHECK_EQ(copies_after_missing(40), 0);
     CHECK_EQ(copies_after_missing(200), 1);
 }
 
-/* What a voter that is away lacks lies in older and older segments: that is no reason for a checkpoint after each write. */
+/* The entries that an absent voter lacks lie in older and older segments. That must not cause a
+ * checkpoint after each write. */
 static void a_voter_that_is_away_costs_no_more_checkpoints(void)
 {
     kept_bytes = 4 * 1024 * 1024;
@@ -283,8 +286,9 @@ static void on_stopped(void *arg)
     *(bool *)arg = true;
 }
 
-/* The preference takes back what a node gave up for reasons of its own (it stopped, it keeps no state), but not at once what a
- * person chose: a shard whose new leader a witness had made stayed away from its site for ten minutes once. */
+/* The preference takes back a leadership that a node gave up for its own reasons (it stopped, or it
+ * keeps no state). It does not undo a person's choice at once. An earlier bug kept a shard away
+ * from its site for ten minutes after a witness had chosen the new leader. */
 static void leadership_goes_home_unless_somebody_chose_otherwise(void)
 {
     bool stopped = false;

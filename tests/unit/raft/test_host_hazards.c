@@ -1,5 +1,6 @@
-/* Hazards of checkpoints, copies and restarts of one shard, with the toy state machine of host_world.h. What each holds off is said at the
- * rule in raft/shard*.c; docs/proof.d/cluster/hazards.sh takes the rules out one by one. */
+/* Tests hazards of checkpoints, copies and restarts of one shard, with the toy state machine of
+ * host_world.h. The comment at each rule in raft/shard*.c says what the rule prevents.
+ * docs/proof.d/cluster/hazards.sh takes the rules out one by one. */
 #include "proto/peer.pb-c.h"
 #include "tests/unit/raft/host_world.h"
 
@@ -8,7 +9,8 @@ static struct shard *shard_of(uint32_t node)
     return host_find_shard(nodes[node].host, SHARD);
 }
 
-/* The snapshot of the log is the durable checkpoint, at every moment and after a start; the log is cut behind it only. */
+/* The snapshot of the log is the durable checkpoint, at every moment and after a start. The log
+ * drops only entries that the snapshot covers. */
 static void K1_a_snapshot_is_the_durable_checkpoint(void)
 {
     begin();
@@ -101,7 +103,8 @@ static enum status ask_for_a_copy(uint32_t node, struct copy_source **out_c)
     return status;
 }
 
-/* While the lane stands still, each attempt of a receiver that does not wait would leave its work there, without an end. */
+/* While the lane is stuck, each attempt of a receiver that does not wait would leave work in the
+ * lane, without limit. */
 static void K2_a_receiver_that_comes_back_quickly_leaves_little_behind(void)
 {
     begin();
@@ -224,8 +227,8 @@ static void a_replica_without_its_state_keeps_what_another_one_lacks(void)
     end();
 }
 
-/* The safe level rises with each entry that a slow voter gets. Each record goes to the disk, and may
- * end a copy that has just begun. */
+/* The safe level rises with each entry that a slow voter gets. Each record goes to the disk, and
+ * may end a copy that has just begun. */
 static void a_replica_without_its_state_gives_up_whole_segments(void)
 {
     struct shard *s = shard_of(lose_a_state_for_good());
@@ -242,7 +245,8 @@ static void a_replica_without_its_state_gives_up_whole_segments(void)
     end();
 }
 
-/* START takes all entries for durable: an acknowledgement of one that is not would be a lie after a power cut. */
+/* START treats all entries as durable. If the engine acknowledged an entry that is not durable, a
+ * power cut could lose an acknowledged entry. */
 static void an_engine_starts_again_only_when_its_whole_log_is_durable(void)
 {
     begin();

@@ -14,7 +14,8 @@ static void nothing_durable_is_lost_and_nothing_invented_by_power_cuts(void)
     }
 }
 
-/* The first entry of a log that was empty is written when its replacement is queued already: its segment is needed until then. */
+/* The first entry of an empty log is written when its replacement is already queued. The log needs
+ * the entry's segment until then. */
 static void lives_that_once_found_something_stay_good(void)
 {
     static const uint64_t found[] = {65257755289663853};

@@ -122,7 +122,8 @@ static void flip(struct rig *r, const struct image *im, uint64_t at)
                           (uint8_t)(1u << (at % 8))));
 }
 
-/* What the first start makes of a damaged image, the next one does, too. Returns how many shards were charged. */
+/* The second start must reach the same result on a damaged image as the first. Returns how many
+ * shards were charged with damage. */
 static unsigned charged_for_good(struct rig *r, const struct image *im)
 {
     uint64_t lasts[8] = {0}, again[8] = {0};

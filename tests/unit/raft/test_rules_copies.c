@@ -5,7 +5,8 @@
 
 #define COPIES_MAX 8
 
-/* A letter a copy. Given: the digest, '.' none, a capital: damaged. Wanted: '=' same, '!' differs, '~' disputed, '.' silent. */
+/* Each letter stands for one copy. In `given`, a letter is the digest, '.' is no digest, and a
+ * capital is a damaged copy. In `want`, '=' is same, '!' differs, '~' disputed and '.' silent. */
 static const struct {
     const char *name, *given, *want;
 } rows[] = {

@@ -108,7 +108,8 @@ static void more_findings_than_there_is_room_for_are_counted(void)
     CHECK_EQ(f.severity, SEVERITY_RED);
 }
 
-/* A network in pieces is a finding for every pair of nodes; what must never be is among them, or after them. */
+/* A partitioned network gives a finding for every pair of nodes. A severe finding may come among
+ * those or after them, and it must not be dropped. */
 static void what_does_not_fit_is_the_least_of_it(void)
 {
     static struct findings f;

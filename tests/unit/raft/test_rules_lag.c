@@ -1,4 +1,5 @@
-/* The lag of a copy: its trend from a bounded series, when it crosses its limit, and how bad that is. */
+/* Tests the lag of a copy: its trend from a bounded series, when it crosses its limit, and how
+ * severe that is. */
 #include "raft/rules/lag.h"
 
 #include "proto/words.h"

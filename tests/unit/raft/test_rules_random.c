@@ -1,4 +1,5 @@
-/* Whatever is observed, possible or not: the verdict is bounded, ordered, and says the same of the same things in another order. */
+/* Tests the rules with any observation, possible or not. The verdict is bounded and ordered. It
+ * says the same when the same things are observed in another order. */
 #include "base/random.h"
 #include "raft/rules/explain.h"
 #include "tests/unit/raft/rules_world.h"

@@ -123,7 +123,8 @@ static void the_directory_confirms_nothing_and_nobody_is_missing(void)
     w.o.note = "seen by sh1 alone: the directory did not confirm it with a majority";
 }
 
-/* wit1 has entries from `first` on; Beijing has 5000, Shanghai 100, as they say or as their leader knows. */
+/* wit1 has entries from `first` on. Beijing has 5000 entries and Shanghai has 100, as they report
+ * or as their leader knows. */
 static void witness_cut_at(uint64_t first)
 {
     for (unsigned i = 0; i < WORLD_NODES; i++) {
@@ -455,7 +456,8 @@ static void one_copy_that_can_go_on_is_enough(void)
     CHECK_EQ(w.verdict.survival.site[BJ1], SITE_LOSS_STOPS);
 }
 
-/* Words of copies are not of one moment: while writes pass, a copy's are always a little older than the witness's cut. */
+/* Copies report at different moments. While writes go on, the report of a copy is always a little
+ * older than the witness's cut. */
 static void a_copy_that_keeps_up_is_not_behind_the_witness(void)
 {
     world(SH1);

@@ -1,6 +1,7 @@
-/* A commit that finds no space is owed: what was applied stays applied and answered, what would see it waits, and nothing new is
- * applied before it is committed, by the next try or by a checkpoint. With the toy state machine of host_world.h, which checks that
- * each entry follows the one before it: none is applied twice. */
+/* A commit that finds no space is owed. Applied entries stay applied and answered, and reads that
+ * would see them wait. The shard applies nothing new until the next try or a checkpoint commits
+ * them. The tests use the toy state machine of host_world.h. It checks that each entry follows the
+ * one before, so none is applied twice. */
 #include "tests/unit/raft/host_world.h"
 
 static struct shard *shard_of(uint32_t node)
@@ -65,8 +66,8 @@ static void fill_all(enum status status)
     }
 }
 
-/* Answers go out, reads of what is not committed wait and others do not, new writes are refused, the commit is tried about once a
- * second however much waits for it. */
+/* Answers go out. Reads of uncommitted data wait, and other reads do not. The shard refuses new
+ * writes. It retries the commit about once a second, however many requests wait for it. */
 static void a_commit_that_finds_no_space_is_owed(void)
 {
     begin();
@@ -112,7 +113,8 @@ static void a_commit_that_finds_no_space_is_owed(void)
     end();
 }
 
-/* What is decided meanwhile waits in the log; it comes after the commit, each entry once. */
+/* Entries that are decided meanwhile wait in the log. The shard applies them after the commit, each
+ * once. */
 static void nothing_new_is_applied_while_a_commit_is_owed(void)
 {
     begin();

@@ -1,6 +1,12 @@
-/* The small files of a node on a file system that forgets. A life: open (its incarnation is acknowledged) -> changes are saved
- * (acknowledged by saved()) -> the machine stops in the middle of a call -> power cut or kill -> open again. What must hold: it
- * opens, no incarnation comes twice, what was saved is there. The last test makes the syncs of one site after the other no-ops. */
+/* Tests the small files of a node on a file system that forgets. One life has these steps:
+ *
+ *   1. The node opens the files, which acknowledges its incarnation.
+ *   2. It saves changes, and saved() acknowledges them.
+ *   3. The machine stops in the middle of a call, by a power cut or a kill.
+ *   4. The node opens the files again.
+ *
+ * The files must open, no incarnation may come twice, and every saved change must be there. The
+ * last test turns the syncs into no-ops, one site after the other. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>

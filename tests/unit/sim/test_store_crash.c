@@ -1,10 +1,16 @@
-/* The store on a file system that forgets: births, checkpoints, put-backs, copies and installs, with the power going at any call.
+/* Tests the store on a file system that forgets: births, checkpoints, put-backs, copies and
+ * installs. The power may fail at any call.
  *
- * A life: open -> apply, commit, checkpoint (with writes between its begin and its end), copy and install, all by chance -> the
- * machine stops in the middle of a call -> power cut or kill -> open again. What must hold: the environment opens at the last
- * acknowledged checkpoint or at the one that was under way; every row is what the model says at that index; the digest kept is the
- * one recomputed. Entry i is a function of i, so the model needs no memory.
- * The last test makes the syncs of one site after the other no-ops, and each must be found out. */
+ * In one life the store opens. It then applies, commits, copies, installs and makes checkpoints at
+ * random, with writes between the begin and the end of a checkpoint. The machine stops in the
+ * middle of a call, by a power cut or a kill. The store opens again, and these rules must hold:
+ *
+ *   - The environment opens at the last acknowledged checkpoint, or at the one that was under way.
+ *   - Every row matches the model at that index.
+ *   - The stored digest equals the recomputed one.
+ *
+ * Entry i is a function of i, so the model needs no memory. The last test turns the syncs into
+ * no-ops, one site after the other, and must detect each missing sync. */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -371,7 +377,8 @@ static const char *lives_end(struct life *l)
     return l->wrong[0] == 0 ? NULL : l->wrong;
 }
 
-/* Killed in the middle of a checkpoint, then the power goes in the next life: where random lives seldom go. */
+/* The process is killed in the middle of a checkpoint, and the power fails in the next life. Random
+ * lives seldom reach this case. */
 static const char *kill_and_cut(uint64_t seed, const char *skip)
 {
     static struct life l;
@@ -395,7 +402,7 @@ static const char *kill_and_cut(uint64_t seed, const char *skip)
     return lives_end(&l);
 }
 
-/* What is wrong, or NULL. */
+/* Returns a description of the violation, or NULL. */
 static const char *lives(uint64_t seed, const char *skip)
 {
     static struct life l;
@@ -455,7 +462,8 @@ static void remove_leftovers(pid_t pid)
     CHECK(waitpid(child, NULL, 0) == child);
 }
 
-/* Lives in a process of their own: LMDB reads a damaged image through its map, and may die of it (facts: SIGBUS). */
+/* Runs the lives in a child process. LMDB reads a damaged image through its map, and that may kill
+ * the process (facts: SIGBUS). */
 static bool lives_apart(uint64_t seed, const char *site, char out_wrong[300])
 {
     int ends[2], code;

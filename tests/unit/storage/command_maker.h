@@ -1,14 +1,14 @@
-/* Commands out of the descriptor of mq.Command, so that a new command or field is met by tests
- * without a word here. Each is a valid one
- * (names, tokens and cursors are those that the store knows) in which some numbers are replaced by
- * those at which sums wrap and
- * signs turn.
+/* Builds commands from the descriptor of mq.Command, so that tests cover a new command or field
+ * without a change here. Each command starts valid: the store knows its names, tokens and cursors.
+ * The maker then replaces some numbers by values at which sums wrap and signs flip.
  *
- *     maker_init(&m, seed);  struct bytes c = maker_command(&m, kind, place);  ... maker_learn(&m, place, status, payload);
+ *     maker_init(&m, seed);
+ *     struct bytes c = maker_command(&m, kind, place);
+ *     ...
+ *     maker_learn(&m, place, status, payload);
  *
- * A place is a user with a store and a mailbox, or a host with a queue; what the last answer told
- * of it (cursor, lease, sweep) is
- * what its next command goes on from. */
+ * A place is a user with a store and a mailbox, or a host with a queue. The next command for a
+ * place continues from the cursor, lease and sweep of the last answer. */
 #ifndef MQ_TESTS_COMMAND_MAKER_H
 #define MQ_TESTS_COMMAND_MAKER_H
 
@@ -46,7 +46,8 @@ struct maker {
     uint32_t uid;       /* the last one of the list at hand */
     struct token token; /* of the field at hand */
     uint32_t wild;      /* one number in so many is a boundary; 0: none */
-    /* One number (from 1) gets `value`, one switch (a bool or an enum, from 1) another value than usual. */
+    /* The number at position `target` gets `value`. The switch (a bool or an enum) at position
+     * `turned` gets another value than usual. Positions count from 1. */
     uint32_t numbers, target;
     uint32_t switches, turned;
     uint64_t value;

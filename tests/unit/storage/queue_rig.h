@@ -1,7 +1,8 @@
 /* Queue reports and outcomes in a line each, for the tests of storage/.
  *
  *     struct page *p = page_new(&r, sweep_ms, after_ms, page);
- *     page_item(p, "4jYk1", 1000, HOLD, "bo@far.test", "connection refused");  page_missing(p, "4jYk2", 1000);
+ *     page_item(p, "4jYk1", 1000, HOLD, "bo@far.test", "connection refused");
+ *     page_missing(p, "4jYk2", 1000);
  *     CHECK_OK(page_end(&r, p));         complete and last; page_run: neither
  *     CHECK_OK(event_run(&r, "4jYk1", 1500, EVENT_SENT, "bo@far.test"));
  *

@@ -1,8 +1,14 @@
-/* One store in a directory of its own, with commands made in a line each. Shared by the tests of storage/ and the bench.
+/* One store in a directory of its own, with commands made in a line each. The tests of storage/ and
+ * the bench share it.
  *
- *     struct rig r; rig_open(&r, 1);  rig_owner(&r, "ada");  CHECK_OK(rig_run(&r, &c));  rig_close(&r);
+ *     struct rig r;
+ *     rig_open(&r, 1);
+ *     rig_owner(&r, "ada");
+ *     CHECK_OK(rig_run(&r, &c));
+ *     rig_close(&r);
  *
- * The log is kept (blocks), so that another store can be fed the same entries in other batches. */
+ * The rig keeps the log (as blocks), so that a test can feed another store the same entries in
+ * other batches. */
 #ifndef MQ_TESTS_STORE_RIG_H
 #define MQ_TESTS_STORE_RIG_H
 
@@ -248,7 +254,8 @@ __attribute__((unused)) static void rig_checkpoint(struct rig *r)
     block_unref(configuration);
 }
 
-/* Closes without a word and opens again: back at the last checkpoint; the log is applied from there. */
+/* Closes the store abruptly and opens it again at the last checkpoint. Then applies the log from
+ * there. */
 __attribute__((unused)) static void rig_restart(struct rig *r)
 {
     store_close(r->store);

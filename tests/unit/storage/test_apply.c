@@ -638,8 +638,8 @@ static void one_certificate_has_half_of_the_sessions(void)
 
 /* ---- what a command may unfold to ---- */
 
-/* A page as large as it may be, of messages with as many keywords as they may have: more than 16 MiB were taken for them once, and
- * NO_MEMORY is the end of every replica's environment. */
+/* The page has the maximum size, and each message has the maximum number of keywords. Such a page
+ * once took more than 16 MiB, and NO_MEMORY ends the environment of every replica. */
 static void a_full_page_of_messages_with_all_their_keywords_is_applied(void)
 {
     struct rig r;
@@ -669,7 +669,8 @@ static void a_full_page_of_messages_with_all_their_keywords_is_applied(void)
     rig_close(&r);
 }
 
-/* The encoded command so many times after an empty one of its kind, which unfolds to 48 bytes of memory each: no field is unknown. */
+/* Puts n empty commands of the same kind before the encoded command. Each of them decodes to 48
+ * bytes of memory. No field is unknown. */
 static struct block *behind_empty_ones(const struct rig *r, Mq__Command *c, uint8_t tag, size_t n)
 {
     struct batch_builder b;
@@ -692,8 +693,9 @@ static struct block *behind_empty_ones(const struct rig *r, Mq__Command *c, uint
     return block;
 }
 
-/* It may leave its handler next to nothing of the 16 MiB; the handler's own memory comes on top, for NO_MEMORY would stop every
- * replica. Which number of empty ones is the last that decodes depends on the library: it is searched. */
+/* Decoding may leave the handler almost nothing of the 16 MiB. The handler's own memory comes on
+ * top, because NO_MEMORY would stop every replica. The largest number of empty commands that still
+ * decodes depends on the library, so the test searches for it. */
 static void a_command_that_unfolds_to_nearly_the_limit_stops_no_replica(void)
 {
     struct rig r;

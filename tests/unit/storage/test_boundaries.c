@@ -281,8 +281,8 @@ static void random_commands_of_boundaries_are_always_answered(void)
     teardown();
 }
 
-/* 65,536 messages of 1 TiB are as much as a mailbox may hold, half of them for one store: a sum that
- * wrapped would once have stopped every replica. */
+/* A mailbox may hold as much as 65,536 messages of 1 TiB, and one store half of that. In the past a
+ * sum that wrapped would have stopped every replica. */
 static void a_sum_that_a_feed_feeds_never_wraps(void)
 {
     struct rig r;

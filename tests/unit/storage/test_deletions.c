@@ -1,5 +1,5 @@
-/* A mailbox that the store which leads it has lost, while other stores hold it: deleted at home and not yet in the copy, or a volume
- * that is not mounted. */
+/* Tests a mailbox that its leading store has lost, while other stores still hold it. Either it was
+ * deleted at home and not yet in the copy, or a volume is not mounted. */
 #include "storage/apply.h"
 #include "tests/unit/storage/stores_rig.h"
 
@@ -40,7 +40,8 @@ static void two_open(struct two *t, const char *site)
     CHECK_OK(report_all(&t->r, "copy", 20, 1, 2, 4));
 }
 
-/* "1:home,copy:2 ..." : UID, holders, flags of each message; with '*' behind the store that leads in front of all. */
+/* Describes the mailbox as text. The stores come first, with '*' after the one that leads. Each
+ * message follows as UID, holders and flags: "1:home,copy:2 ...". */
 static const char *said(struct rig *r)
 {
     static char text[1024];
@@ -166,7 +167,8 @@ static void both_stores_may_lose_it_before_a_tick(void)
     rig_close(&t.r);
 }
 
-/* The volume is mounted again, or the copy is copied back: home leads again, whether or not its old marks are cleared yet. */
+/* The volume is mounted again, or the copy is copied back. The home store leads again, whether or
+ * not its old marks are cleared yet. */
 static void a_mailbox_that_comes_back_home_follows_home_again(void)
 {
     for (int late = 0; late < 2; late++) {
@@ -225,7 +227,8 @@ static enum status report_part(struct rig *r, const char *store, uint32_t uidval
     return report_run(r, p);
 }
 
-/* What the next one had begun as a follower, or as it led before, was said for another record: it begins again. */
+/* The next leading store began a report as a follower, or when it led before. That report was for
+ * another record, so the store must begin it again. */
 static void whoever_leads_next_begins_its_unfinished_report_again(void)
 {
     for (uint32_t uidvalidity = 1; uidvalidity <= 2; uidvalidity++) {
@@ -257,7 +260,8 @@ static void whoever_leads_next_begins_its_unfinished_report_again(void)
     }
 }
 
-/* The one that led for a while and does not lead next has begun for nothing: it keeps nobody waiting. */
+/* A store led for a while but does not lead next. The generation that it began is useless, and no
+ * other store waits for it. */
 static void the_next_one_need_not_wait_for_the_generation_of_a_third(void)
 {
     struct two t;
@@ -283,7 +287,8 @@ static void the_next_one_need_not_wait_for_the_generation_of_a_third(void)
     rig_close(&t.r);
 }
 
-/* The one that goes was building a new generation, which nobody sees: it goes with it, and the old one stays for the other. */
+/* The store that goes was building a new generation, which is not visible yet. That generation goes
+ * with the store, and the old one stays for the other store. */
 static void an_unfinished_generation_of_the_store_that_goes_goes_with_it(void)
 {
     struct two t;
@@ -327,7 +332,8 @@ static void a_big_mailbox_leaves_its_copy_in_bounded_steps(void)
     rig_close(&t.r);
 }
 
-/* Deleted at home and made anew under the same name: that one is meant by the name, whichever GUID is the lower. */
+/* A mailbox is deleted at home and created again under the same name. The name then means the new
+ * mailbox, whichever GUID is lower. */
 static void a_name_means_the_mailbox_that_is_held_at_home(void)
 {
     for (uint8_t anew = 1; anew <= 3; anew += 2) {

@@ -1,5 +1,6 @@
-/* The check of a copy's pages when the disk or the memory fails it, at each place where it can: the status says what it was, and never
- * that the pages are wrong or right. What wrong pages do is in test_hazards_k.c and tests/fuzz/fuzz_install.c. */
+/* Tests the check of a copy's pages when the disk or the memory fails, at each place where that can
+ * happen. The status names the failure, and never says that the pages are wrong or right.
+ * test_hazards_k.c and tests/fuzz/fuzz_install.c cover wrong pages. */
 #include "storage/env.h"
 
 #include "tests/lib/scarce.h"

@@ -1,5 +1,7 @@
-/* Hazards K0, K2 and K3 at the store: a start is exactly the checkpoint whose transaction was pinned, a copy is what its source said, and an
- * environment that was not finished is none. docs/proof.d/cluster/hazards.sh takes each rule out and sees these fail. */
+/* Tests hazards K0, K2 and K3 at the store. The store starts exactly at the checkpoint whose
+ * transaction was pinned. A copy matches the description from its source. An unfinished environment
+ * does not count as one. docs/proof.d/cluster/hazards.sh takes each rule out and checks that these
+ * tests fail. */
 #include "tests/unit/storage/store_rig.h"
 
 static void rewrite(struct rig *r, unsigned rounds)
@@ -87,7 +89,8 @@ static void K2_a_copy_that_is_not_what_its_source_said_is_refused(void)
     rig_close(&r);
 }
 
-/* LMDB believes what a page says of itself: it would read and write outside of its map (found by tests/fuzz/fuzz_install.c). */
+/* LMDB trusts what a page says about itself, and would read and write outside its map.
+ * tests/fuzz/fuzz_install.c found this. */
 static void K2_a_copy_whose_pages_are_no_pages_is_refused_before_LMDB_looks(void)
 {
     static const size_t places[] = {0, 10, 12, 14, 16, 17}; /* number, kind, lower, upper, a node */

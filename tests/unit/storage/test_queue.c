@@ -1,4 +1,5 @@
-/* Mail queues: sweeps and what they may close, bounds, time, filters; and a random Postfix against its model. */
+/* Tests mail queues: sweeps and what they may close, bounds, time and filters. Also compares a
+ * random Postfix with its model. */
 #include "tests/unit/storage/queue_rig.h"
 
 static void an_item_is_shown_as_it_was_reported(void)
@@ -76,7 +77,8 @@ static void a_sweep_that_did_not_end_completely_closes_nothing(void)
     p = page_new(&r, 2010000, 2000000, 0);
     p->c.last = true;
     CHECK_EQ(page_run(&r, p), STATUS_INVALID);
-    /* Its listing was complete, but not all of what is missing was told: the sweep does not count. */
+    /* The listing was complete, but not all missing items were reported. The sweep does not
+     * count. */
     p = page_new(&r, 2010000, 2000000, 0);
     page_missing(p, "a1", 1000);
     CHECK_OK(page_run(&r, p));

@@ -1,4 +1,4 @@
-/* A queue that is not there any more is forgotten with all its items, and nothing of another one goes with it. */
+/* A queue that no longer exists is forgotten with all its items. Other queues lose nothing. */
 #include "tests/unit/storage/queue_rig.h"
 #include "tests/unit/storage/stores_rig.h"
 

@@ -1,4 +1,5 @@
-/* What became of queued mail: the log closes and says how, item by item and recipient by recipient; and what is listed lives. */
+/* Tests the outcome of queued mail. The log closes each item and each recipient, and says how they
+ * ended. An item that is listed stays open. */
 #include "tests/unit/storage/queue_rig.h"
 
 static void the_log_closes_and_says_how(void)
@@ -132,7 +133,8 @@ static void a_recipient_no_longer_listed_is_done_with_and_the_log_says_how(void)
     CHECK_STR_EQ(result->queue_items[0]->item->recipients[0]->reply, "connection refused");
     CHECK_EQ(result->queue_items[0]->item->recipients[1]->outcome, FATE(UNKNOWN));
     mq__query_result__free_unpacked(result, NULL);
-    /* By the address before aliases; a bounce of one member outweighs the delivery to another. */
+    /* Events match the address before alias expansion. A bounce of one member outweighs the
+     * delivery to another. */
     CHECK_OK(event_full(&r, "a1", 2005, EVENT(SENT), "x@in.test", "list@far.test", ""));
     CHECK_OK(event_full(&r, "a1", 2005, EVENT(BOUNCED), "y@in.test", "list@far.test", ""));
     CHECK_OK(event_full(&r, "a1", 2005, EVENT(SENT), "z@in.test", "list@far.test", ""));
@@ -193,7 +195,8 @@ static void an_alias_waits_for_as_long_as_postfix_lists_it(void)
     rig_close(&r);
 }
 
-/* Its file is lost: that one member had it is no end of the others, unless the log still says so. */
+/* The queue file is lost. A delivery to one member of the alias says nothing about the others,
+ * unless the log later reports the end. */
 static void an_alias_that_vanishes_is_not_delivered(void)
 {
     struct rig r;

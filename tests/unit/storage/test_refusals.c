@@ -147,7 +147,8 @@ static void messages(void)
     rig_close(&r);
 }
 
-/* Each host names its store, and one more comes. test_shares.c has one that takes all it can get. */
+/* Each host names its store, and then one more host comes. test_shares.c covers a host that takes
+ * all it can get. */
 static void a_mailbox_has_sixteen_stores(void)
 {
     struct rig r;

@@ -1,4 +1,5 @@
-/* Reports: pages, cursors, two stores, UIDVALIDITY, tombstones, bounds; and 2,000 random ones against a plain model. */
+/* Tests reports: pages, cursors, two stores, UIDVALIDITY, tombstones and bounds. Also compares
+ * 2,000 random reports with a plain model. */
 #include "storage/apply.h"
 #include "tests/unit/storage/store_rig.h"
 
@@ -142,7 +143,7 @@ static void a_full_comparison_takes_away_what_it_does_not_list(void)
         CHECK(result->changes[i]->change > result->changes[i - 1]->change);
     }
     mq__query_result__free_unpacked(result, NULL);
-    /* What is gone does not come back under the same UID with another GUID. */
+    /* A removed message does not come back under the same UID with another GUID. */
     p = report_new(&r, "ada", "s", 1, 6, 7);
     p->c.uidnext = 11;
     report_message(p, 5, 0, 10);

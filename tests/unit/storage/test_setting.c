@@ -1,4 +1,5 @@
-/* Settings of the cluster: kept in order, changed only on what the operator saw, and the digest counts them. */
+/* Tests the settings of the cluster. The store keeps them in order, and the digest covers them. A
+ * change applies only to the version that the operator saw. */
 #include "storage/apply.h"
 #include "tests/unit/storage/store_rig.h"
 

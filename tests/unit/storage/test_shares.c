@@ -1,5 +1,5 @@
-/* One certificate takes of each bounded table all that it gets, and another one still gets its first. The names of these tests
- * stand in docs/proof.d/security/shares.tsv. */
+/* One certificate takes as much of each bounded table as it can get. Another certificate must still
+ * get its first entry. docs/proof.d/security/shares.tsv lists the names of these tests. */
 #include "storage/apply_share.h"
 #include "tests/unit/storage/queue_rig.h"
 #include "tests/unit/storage/stores_rig.h"

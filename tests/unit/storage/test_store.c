@@ -1,4 +1,4 @@
-/* The store as a whole: digests that do not depend on batches and crashes, checkpoints, full disks, copies and installs. */
+/* Store tests: digests across batches and crashes, checkpoints, full disks, copies, installs. */
 #include "storage/store_state.h"
 #include "tests/unit/storage/queue_rig.h"
 
@@ -116,7 +116,7 @@ static struct digest digest_at(struct store *s)
     return store_position(s).digest;
 }
 
-/* Feeds r what source has logged, in runs of random length, with commits, checkpoints and crashes between. */
+/* Feeds r the log of source in random runs, with commits, checkpoints and crashes between. */
 static void follow(struct rig *r, const struct rig *source, const struct digest *digests,
                    struct random *random)
 {
@@ -580,7 +580,7 @@ static void fill(struct rig *r, int n)
     }
 }
 
-/* Reads the whole copy into a new environment of `to`, in pieces of random size, while `r` goes on writing. */
+/* Reads the whole copy into a new environment of `to`, in random pieces, while `r` writes on. */
 static enum status install(struct rig *r, struct rig *to, struct copy *copy,
                            const struct checkpoint_descriptor *d, bool damaged)
 {

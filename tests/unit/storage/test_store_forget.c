@@ -1,4 +1,5 @@
-/* A store that is not there any more is forgotten: its copies go out of the record, and nothing claims mail that only it had. */
+/* A store that no longer exists is forgotten. Its copies leave the record, and the record no longer
+ * claims mail that only this store had. */
 #include "storage/apply.h"
 #include "tests/unit/storage/queue_rig.h"
 #include "tests/unit/storage/stores_rig.h"
@@ -105,7 +106,8 @@ static void a_queue_of_the_same_name_is_no_sign_of_life(void)
     rig_close(&r);
 }
 
-/* Many mailboxes of many users: no tick does too much, a restart in the middle loses nothing, and until the end there is no lease. */
+/* The store has many mailboxes of many users. No tick does too much, and a restart in the middle
+ * loses nothing. The store gets no lease until the end. */
 static void it_goes_by_ticks_and_over_a_restart(void)
 {
     struct rig r;
@@ -146,7 +148,8 @@ static void it_goes_by_ticks_and_over_a_restart(void)
     rig_close(&r);
 }
 
-/* The first store of a site lends it its number. When it has gone another one has that number, and stands elsewhere. */
+/* A site uses the number of its first store. After that store is forgotten, a store at another site
+ * gets the number. */
 static void the_others_of_its_site_stay_one_place(void)
 {
     struct rig r;

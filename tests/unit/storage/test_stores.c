@@ -156,7 +156,8 @@ static unsigned place(unsigned store)
     return store == 1 ? 0 : store;
 }
 
-/* Of every message: who holds it. `lost` gets "user/box/uid" for what only Beijing has, in the order of the report. */
+/* Counts which stores hold each message. `lost` gets "user/box/uid" for each message that only
+ * Beijing has, in the order of the report. */
 struct counted {
     struct recount of[STORES];
     uint64_t sole_messages[STORES]; /* by place */
