@@ -69,6 +69,7 @@ void queue_say_down(struct queue_feed *q, bool down)
         log_warn("event=feed.postfix_down message=MQ-FEED-QUEUE-DOWN instance=%s host=%s",
                  q->instance, host);
     }
+    trouble_clear(t, TROUBLE_QUEUE_SWEEP, q->instance); /* the stop may have cut a listing */
     trouble_raise(t, TROUBLE_QUEUE_DOWN, q->instance, wall_ms(),
                   &(struct trouble_facts){.names = {host}});
 }
