@@ -369,20 +369,41 @@ static enum status on_home_tree(struct brake *b, const struct dsync_item *item, 
     return pass(b, item, &b->tail);
 }
 
+/* Appends a list "HASH time HASH time", with far_future for each time. */
+static enum status postdate(struct bytes list, struct buffer *out)
+{
+    enum status status = OK;
+    bool in_time = false;
+    for (size_t i = 0; i < list.size && status == OK; i++) {
+        bool blank = list.data[i] == ' ';
+        status = blank || !in_time ? buffer_append(out, &list.data[i], 1) : OK;
+        in_time = in_time != blank;
+        if (status == OK && blank && in_time) {
+            status = buffer_append(out, far_future.data, far_future.size);
+        }
+    }
+    return status;
+}
+
+/* UNSUBSCRIBES has the names that are neither subscribed nor a folder at home any more. */
 static enum status on_deletes(struct brake *b, const struct dsync_item *item, struct buffer *out)
 {
     struct bytes value[ITEM_FIELDS];
+    struct buffer unsubscribes = {0};
     (void)out;
     sort(&b->states);
     sort(&b->home_tree);
     memcpy(value, item->value, sizeof(value));
     if (b->held) {
         value[ITEM_MAILBOXES] = value[ITEM_DIRS] = (struct bytes){0};
-        return dsync_stream_write(&b->home, 'D', value, &b->tail);
     }
     enum status status =
         buffer_append(&b->deleted, value[ITEM_MAILBOXES].data, value[ITEM_MAILBOXES].size);
-    return status != OK ? status : pass(b, item, &b->tail);
+    status = status != OK ? status : postdate(value[ITEM_UNSUBSCRIBES], &unsubscribes);
+    value[ITEM_UNSUBSCRIBES] = (struct bytes){unsubscribes.data, unsubscribes.size};
+    status = status != OK ? status : dsync_stream_write(&b->home, 'D', value, &b->tail);
+    buffer_deinit(&unsubscribes);
+    return status;
 }
 
 /* "GUID time GUID time" */

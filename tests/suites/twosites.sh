@@ -29,6 +29,14 @@ changes_follow() {
         at beijing mailbox create -s -u $ANNA Work && at beijing move -u $ANNA Work mailbox INBOX uid 10:12 &&
         until_ 90 mail_equal $ANNA && has shanghai $ANNA 26
 }
+# A slow run subscribes at the copy after the user has unsubscribed at home.
+a_late_subscription_of_the_copy_ends() {
+    at beijing mailbox create -s -u $ANNA Gone && until_ 90 mail_equal $ANNA || return 1
+    two_sites_kill beijing
+    at beijing mailbox delete -s -u $ANNA Gone && at shanghai mailbox unsubscribe -u $ANNA Gone &&
+        at shanghai mailbox subscribe -u $ANNA Gone
+    two_sites_feed beijing && becomes_equal $ANNA
+}
 status_is_ok_when_mail_exists_twice() { until_ 60 status_says OK; }
 mail_that_came_while_the_other_site_was_silent_follows() {
     two_sites_kill shanghai
@@ -48,6 +56,7 @@ the_home_counts_as_far_as_the_copy() { # where each message of one command count
 }
 check "mail is copied both ways" mail_is_copied_both_ways
 check "flags, deletions, folders and subscriptions follow" changes_follow
+check "a deleted folder does not stay subscribed at the copy" a_late_subscription_of_the_copy_ends
 check "status is OK when all mail exists twice" status_is_ok_when_mail_exists_twice
 check "mail that came while the other site was silent follows" mail_that_came_while_the_other_site_was_silent_follows
 check "a feed that is killed in the middle goes on" a_killed_feed_goes_on

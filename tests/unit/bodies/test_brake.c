@@ -328,6 +328,15 @@ static void the_home_decides_names_and_subscriptions(void)
     CHECK_EQ(to_home.size, 0); /* or the home would look for its folder under this name */
 }
 
+static void the_home_decides_the_subscription_of_a_deleted_folder(void)
+{
+    known_n = 0;
+    begin("", false);
+    trees("NLeer\ty\n", "D/\t%\t\002\t" NEW " 6\t" WORK " 7 " SENT " 8\n", "");
+    CHECK_OK(home(".\n"));
+    CHECK(passed(".\nD/\t%\t\002\t" NEW " 6\t" WORK " 9999999999 " SENT " 9999999999\n.\n"));
+}
+
 static void a_renamed_folder_passes(void)
 {
     known_n = 0;
@@ -404,7 +413,7 @@ static void a_held_run_keeps_deleted_folders(void)
     trees("NINBOX\ty\t" INBOX "\t31\n", "D/\t%\t" WORK " 5\t" SENT " 5\t" NEW " 6\n",
           "NINBOX\ty\t" INBOX "\t31\nNWork\ty\t" WORK "\t31\n");
     CHECK_OK(home(".\n"));
-    CHECK(passed(".\nD/\t%\t\002\t\002\t" NEW " 6\n.\n"));
+    CHECK(passed(".\nD/\t%\t\002\t\002\t" NEW " 9999999999\n.\n"));
 }
 
 static void fill(const uint32_t *uids, size_t n)
@@ -692,6 +701,7 @@ CHECK_MAIN
     RUN(a_deleted_folder_must_be_gone_in_the_record);
     RUN(a_folder_that_is_merely_missing_passes);
     RUN(the_home_decides_names_and_subscriptions);
+    RUN(the_home_decides_the_subscription_of_a_deleted_folder);
     RUN(a_renamed_folder_passes);
     RUN(the_old_folder_of_a_name_that_is_used_again_is_renamed);
     RUN(another_inbox_than_that_of_the_copy_ends_the_run);
