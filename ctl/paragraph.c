@@ -12,27 +12,31 @@ static void new_line(size_t indent, FILE *out)
     fprintf(out, "\n%*s", (int)indent, "");
 }
 
+/* The bytes of one word of a command. A value in single quotes is one word, because a shell would
+ * take a line break there as a part of the value. */
+static size_t argument_size(const char *text)
+{
+    size_t n = text[0] == '\'' ? 1 + strcspn(text + 1, "'\n") : 0;
+    n = text[n] == '\'' ? n : 0;
+    return n + strcspn(text + n, " \n");
+}
+
 /* The bytes of the command that begins here; 0: none does. It ends with its clause, or with the
  * word after its last option. *out_options: it has options, so it is no sentence about the tool. */
 static size_t command_size(const char *text, bool *out_options)
 {
-    size_t n = 0, last_option = 0;
-    if (strncmp(text, "clusterctl ", strlen("clusterctl ")) != 0) {
+    size_t n = strlen("clusterctl"), options_end = 0;
+    if (strncmp(text, "clusterctl ", n + 1) != 0) {
         return 0;
     }
-    for (; text[n] != '\0' && text[n] != '\n'; n++) {
-        if (text[n] == ' ' && strchr(".,;:)", text[n - 1]) != NULL) {
-            break;
-        }
-        last_option = strncmp(text + n, " --", 3) == 0 ? n : last_option;
+    for (bool after_option = false; text[n] == ' ' && strchr(".,;:)", text[n - 1]) == NULL;) {
+        bool option = strncmp(text + n, " --", 3) == 0;
+        n += 1 + argument_size(text + n + 1);
+        options_end = option || after_option ? n : options_end;
+        after_option = option;
     }
-    *out_options = last_option > 0;
-    for (size_t i = last_option + 1, blanks = 0; last_option > 0 && i < n; i++) {
-        if (text[i] == ' ' && ++blanks == 2) {
-            return i;
-        }
-    }
-    return n;
+    *out_options = options_end > 0;
+    return options_end > 0 ? options_end : n;
 }
 
 void paragraph_print(const char *text, size_t at, size_t indent, FILE *out)
@@ -58,13 +62,13 @@ void paragraph_print_within(const char *text, size_t at, size_t indent, size_t w
             text++;
             continue;
         }
-        size_t size = strcspn(text, " \n");
+        bool in_command = text < command_end;
+        size_t size = in_command ? argument_size(text) : strcspn(text, " \n");
         size = size < sizeof(word) - 1 ? size : sizeof(word) - 1;
         memcpy(word, text, size);
         word[size] = '\0';
         size_t needed = text_width(word), command = command_size(text, &options);
         size_t room = command > 0 && indent + command <= width ? command : needed;
-        bool in_command = text < command_end;
         if (options && indent + command > width) {
             command_end = text + command;
         }
