@@ -45,24 +45,20 @@ struct caller {
     struct client client;
     bool client_open;
     uint8_t *read_buffer;
+    struct buffer result; /* the payload of the last answer */
     FILE *log;
 };
 
 struct waiting { /* a request in flight */
     struct client_request r;
     struct call_answer *answer;
+    struct buffer *result;
     bool done;
 };
 
 uint64_t caller_now_ms(void)
 {
     return clock_monotonic_ms(&clock_system);
-}
-
-void call_answer_clear(struct call_answer *a)
-{
-    free(a->payload);
-    memset(a, 0, sizeof(*a));
 }
 
 static void say(struct caller *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -211,6 +207,7 @@ void caller_close(struct caller *c)
         disconnect(c, "closed");
         tls_context_free(c->tls);
         free(c->read_buffer);
+        buffer_deinit(&c->result);
         free(c);
     }
 }
@@ -505,29 +502,28 @@ static void on_done(struct client_request *r)
     snprintf(a->text, sizeof(a->text), "%s", r->response->text);
     snprintf(a->message_id, sizeof(a->message_id), "%s", r->response->message_id);
     snprintf(a->leader, sizeof(a->leader), "%s", r->response->leader);
-    snprintf(a->durability, sizeof(a->durability), "%s", r->response->durability);
     a->shard = r->response->shard;
     a->epoch = r->response->epoch;
     a->index = r->response->index;
     a->term = r->response->term;
     a->age_ms = r->response->age_ms;
-    a->payload = malloc(r->result.size > 0 ? r->result.size : 1);
-    if (a->payload == NULL) {
+    if (r->outcome != MQ__OUTCOME__OUTCOME_APPLIED) {
+        return;
+    }
+    buffer_clear(w->result);
+    if (buffer_append(w->result, r->result.data, r->result.size) != OK) {
         a->outcome = MQ__OUTCOME__OUTCOME_UNKNOWN;
         a->status = STATUS_NO_MEMORY;
         return;
     }
-    if (r->result.size > 0) {
-        memcpy(a->payload, r->result.data, r->result.size);
-    }
-    a->payload_size = r->result.size;
+    a->payload = (struct bytes){w->result->data, w->result->size};
 }
 
 /* One attempt at the present node. OK: the answer is there, whatever it says. */
 static enum status attempt(struct caller *c, const Mq__RequestHeader *header, struct bytes payload,
                            uint64_t deadline_at_ms, struct call_answer *out_answer, struct error *e)
 {
-    struct waiting w = {.answer = out_answer};
+    struct waiting w = {.answer = out_answer, .result = &c->result};
     enum status s = c->client_open ? OK : connect_now(c, deadline_at_ms, e);
     if (s != OK) {
         return s;
@@ -615,17 +611,14 @@ struct calling {
     unsigned failures;
 };
 
-static void keep(struct calling *k, struct call_answer *a)
+static void keep(struct calling *k, const struct call_answer *a)
 {
     k->maybe = k->maybe || a->outcome == MQ__OUTCOME__OUTCOME_UNKNOWN;
     if (!k->has_kept || a->outcome == MQ__OUTCOME__OUTCOME_UNKNOWN ||
         k->kept.status == STATUS_TIMEOUT ||
         (a->status != STATUS_TIMEOUT && a->status != STATUS_CLOSED)) {
-        call_answer_clear(&k->kept);
         k->kept = *a;
         k->has_kept = true;
-    } else {
-        call_answer_clear(a);
     }
 }
 
@@ -636,7 +629,6 @@ static enum status conclude(struct caller *c, struct calling *k, struct call_ans
         if (k->maybe && !settles(k->kept.status)) {
             k->kept.outcome = MQ__OUTCOME__OUTCOME_UNKNOWN;
         }
-        call_answer_clear(out_answer);
         *out_answer = k->kept;
         return OK;
     }
@@ -685,8 +677,6 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
             attempt(c, header, payload, attempt_until(c, flags, deadline_at_ms), &a, &now);
         bool late = round_late(began_ms, caller_now_ms(), deadline_at_ms);
         if (s == OK && a.outcome == MQ__OUTCOME__OUTCOME_APPLIED) {
-            call_answer_clear(&k.kept);
-            call_answer_clear(out_answer);
             *out_answer = a;
             return OK;
         }

@@ -24,20 +24,17 @@
 #define CALLER_CONNECT_MS_MAX 2000
 #define CALLER_PAUSE_MS       100
 
-struct call_answer { /* zero it before the first use; call_answer_clear frees the payload */
+struct call_answer {
     Mq__Outcome outcome;
     enum status status;
     char text[ERROR_TEXT_MAX];
     char message_id[64];
     char leader[NAME_MAX_BYTES + 1];
-    char durability[16];
     char node[NAME_MAX_BYTES + 1]; /* that answered */
     uint32_t shard;
     uint64_t epoch, index, term, age_ms;
-    uint8_t *payload;
-    size_t payload_size;
+    struct bytes payload; /* of an applied call; borrowed until the caller's next call */
 };
-void call_answer_clear(struct call_answer *a);
 
 enum call_flag {
     CALL_REPEAT = 1,    /* may be carried out more than once: a read, or a command of a session */

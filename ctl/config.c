@@ -93,7 +93,6 @@ enum exit_code run_config_get(struct ctl *c)
         return code;
     }
     if (settings_fetch(c, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     json_t *rows = json_array();
@@ -114,7 +113,6 @@ enum exit_code run_config_get(struct ctl *c)
     json_object_set_new(s.data, "version", json_u64(result->settings->version));
     json_object_set_new(s.data, "settings", rows);
     mq__query_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
 
@@ -278,9 +276,7 @@ enum exit_code run_config_set(struct ctl *c)
                           confirm, w.key);
     }
     snprintf(c->doing, sizeof(c->doing), "setting %s", w.key);
-    code = set_with(&w);
-    call_answer_clear(&w.answer);
-    return code;
+    return set_with(&w);
 }
 
 /* ---- diff ---- */

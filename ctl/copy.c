@@ -278,7 +278,6 @@ static enum exit_code run_with_pair(struct ctl *c, pair_command *command)
         code = command(c, &p, &a);
     }
     cluster_view_free(v);
-    call_answer_clear(&a);
     return code;
 }
 

@@ -100,6 +100,5 @@ enum exit_code run_copy_status(struct ctl *c)
     }
     store_sums_free(&sums);
     cluster_view_free(v);
-    call_answer_clear(&a);
     return code;
 }

@@ -190,7 +190,8 @@ enum status ctl_query(struct ctl *c, const char *user, uint32_t shard, Mq__Query
     if (s != OK) {
         return s;
     }
-    *out_result = mq__query_result__unpack(NULL, out_answer->payload_size, out_answer->payload);
+    *out_result =
+        mq__query_result__unpack(NULL, out_answer->payload.size, out_answer->payload.data);
     return *out_result != NULL ? OK : malformed(c, out_code);
 }
 
@@ -205,7 +206,8 @@ enum status ctl_admin(struct ctl *c, uint32_t shard, Mq__Admin *admin, unsigned 
     if (s != OK) {
         return s;
     }
-    *out_result = mq__admin_result__unpack(NULL, out_answer->payload_size, out_answer->payload);
+    *out_result =
+        mq__admin_result__unpack(NULL, out_answer->payload.size, out_answer->payload.data);
     return *out_result != NULL ? OK : malformed(c, out_code);
 }
 
@@ -218,7 +220,7 @@ enum status ctl_submit(struct ctl *c, Mq__RequestHeader *header, Mq__Command *co
     if (s != OK) {
         return s;
     }
-    *out_result = mq__result__unpack(NULL, out_answer->payload_size, out_answer->payload);
+    *out_result = mq__result__unpack(NULL, out_answer->payload.size, out_answer->payload.data);
     return *out_result != NULL ? OK : malformed(c, out_code);
 }
 
@@ -237,12 +239,10 @@ static enum status ask_founding(struct ctl *c, Mq__Consistency consistency,
         header.op = MQ__OP__OP_QUERY;
         header.consistency = consistency;
         enum status s = call_with(c, &header, &query.base, CALL_REPEAT, &a, out_code);
-        Mq__QueryResult *result =
-            s == OK ? mq__query_result__unpack(NULL, a.payload_size, a.payload) : NULL;
-        call_answer_clear(&a);
         if (s != OK) {
             return s;
         }
+        Mq__QueryResult *result = mq__query_result__unpack(NULL, a.payload.size, a.payload.data);
         if (result == NULL || result->founding == NULL) {
             mq__query_result__free_unpacked(result, NULL);
             return malformed(c, out_code);

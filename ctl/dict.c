@@ -64,7 +64,6 @@ enum exit_code run_dict_get(struct ctl *c)
     query.body_case = MQ__QUERY__BODY_DICT;
     query.dict = &body;
     if (ctl_query(c, place.user, place.shard, &query, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     if (result->n_dict == 0) {
@@ -87,7 +86,6 @@ enum exit_code run_dict_get(struct ctl *c)
         code = ctl_finish(c, &s, EXIT_HEALTHY);
     }
     mq__query_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     return code;
 }
 
@@ -118,12 +116,11 @@ static enum status session_open(struct ctl *c, const struct place *place, Mq__To
         (void)error_set(&e, s, "no session could be opened, so nothing was changed: %s",
                         a.text[0] != '\0' ? a.text : status_text(s));
     }
-    Mq__Result *result = s == OK ? mq__result__unpack(NULL, a.payload_size, a.payload) : NULL;
-    call_answer_clear(&a);
     if (s != OK) {
         *out_code = ctl_fail(c, &e);
         return s;
     }
+    Mq__Result *result = mq__result__unpack(NULL, a.payload.size, a.payload.data);
     if (result != NULL && result->body_case == MQ__RESULT__BODY_SESSION &&
         result->session->session != NULL) {
         mq__token__init(out_token);
@@ -155,7 +152,6 @@ static void session_close(struct ctl *c, const struct place *place, Mq__Token *t
     header.shard = place->shard;
     struct bytes payload = {packed, mq__command__pack(&command, packed)};
     (void)caller_call(c->caller, &header, payload, CALL_THIS_NODE, caller_now_ms() + 1000, &a, &e);
-    call_answer_clear(&a);
 }
 
 static enum exit_code write_entry(struct ctl *c, Mq__DictOp *op)
@@ -185,7 +181,6 @@ static enum exit_code write_entry(struct ctl *c, Mq__DictOp *op)
     header.session = &token;
     header.sequence = 1;
     if (ctl_submit(c, &header, &command, CALL_REPEAT, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     session_close(c, &place, &token);
@@ -201,7 +196,6 @@ static enum exit_code write_entry(struct ctl *c, Mq__DictOp *op)
         snprintf(s.summary, sizeof(s.summary), "applied at index %" PRIu64, a.index);
     }
     mq__result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
 

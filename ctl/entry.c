@@ -30,7 +30,6 @@ static enum status ask(struct skipping *w, const char *hash, enum exit_code *out
     body.reason = (char *)(uintptr_t)(reason != NULL ? reason : "");
     admin.body_case = MQ__ADMIN__BODY_ENTRY_SKIP;
     admin.entry_skip = &body;
-    call_answer_clear(&w->answer);
     enum status s = ctl_admin(w->c, w->shard->shard, &admin, hash != NULL ? 0 : CALL_REPEAT,
                               &w->answer, &result, out_code);
     if (s != OK) {
@@ -104,6 +103,5 @@ enum exit_code run_entry_skip(struct ctl *c)
                    : show_plan(&w);
     }
     mq__admin_result__free_unpacked(w.result, NULL);
-    call_answer_clear(&w.answer);
     return code;
 }

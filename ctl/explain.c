@@ -138,6 +138,5 @@ enum exit_code run_explain(struct ctl *c)
         code = ctl_finish(c, &s, code);
     }
     cluster_view_free(v);
-    call_answer_clear(&a);
     return code;
 }

@@ -88,7 +88,6 @@ static enum exit_code close_feeds(struct ctl *c, struct feeds_shown *shown, enum
         shown->s.severity = severity;
     }
     cluster_view_free(shown->v);
-    call_answer_clear(&shown->a);
     return ctl_finish(c, &shown->s, code);
 }
 
@@ -213,7 +212,6 @@ enum exit_code run_feed_show(struct ctl *c)
                           near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
         screen_deinit(&shown.s);
         cluster_view_free(shown.v);
-        call_answer_clear(&shown.a);
         return code;
     }
     return close_feeds(c, &shown, severity);

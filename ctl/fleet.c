@@ -63,7 +63,6 @@ void fleet_close(struct fleet *f)
 {
     for (unsigned i = 0; f != NULL && i < f->n; i++) {
         caller_close(f->nodes[i].caller);
-        call_answer_clear(&f->nodes[i].answer);
     }
     free(f);
 }
@@ -101,7 +100,7 @@ enum status fleet_ask(struct ctl *c, struct fleet_node *n, Mq__Admin *admin,
         n->retry_at_ms = caller_now_ms() + FLEET_RETRY_MS;
         return s;
     }
-    *out_result = mq__admin_result__unpack(NULL, n->answer.payload_size, n->answer.payload);
+    *out_result = mq__admin_result__unpack(NULL, n->answer.payload.size, n->answer.payload.data);
     if (*out_result == NULL) {
         return error_set(&n->why, STATUS_MALFORMED, "its answer cannot be read");
     }

@@ -135,12 +135,6 @@ static enum status walk(struct held *h, enum exit_code *out_code)
     return s;
 }
 
-static void finish(struct held *h)
-{
-    free(h->of);
-    call_answer_clear(&h->answer);
-}
-
 enum exit_code run_held_list(struct ctl *c)
 {
     static const char *const columns[] = {"USER",  "MAILBOX", "MESSAGES", "WHAT",
@@ -156,7 +150,7 @@ enum exit_code run_held_list(struct ctl *c)
         screen_column(&s, columns[i]);
     }
     if (walk(&h, &code) != OK) {
-        finish(&h);
+        free(h.of);
         screen_deinit(&s);
         return code;
     }
@@ -173,7 +167,7 @@ enum exit_code run_held_list(struct ctl *c)
                     "again by itself");
         screen_note(&s, "if it was deleted on purpose: clusterctl held release USER --plan");
     }
-    finish(&h);
+    free(h.of);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
 
@@ -298,6 +292,6 @@ enum exit_code run_held_release(struct ctl *c)
         return ctl_refuse(c, STATUS_INVALID, "name a user, or a store with --store");
     }
     enum exit_code code = release(&h);
-    finish(&h);
+    free(h.of);
     return code;
 }

@@ -130,12 +130,10 @@ enum exit_code run_home_show(struct ctl *c)
     struct screen s;
     enum exit_code code;
     if (home_look(c, c->arguments.args[0], &a, &u, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "home");
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
         screen_column(&s, columns[i]);
     }
@@ -231,11 +229,9 @@ enum exit_code run_home_list(struct ctl *c)
     json_object_set_new(r.s.data, "homes", r.rows);
     if (homes_each(c, c->arguments.options.store, &a, show_home, &r, &code) != OK) {
         screen_deinit(&r.s);
-        call_answer_clear(&a);
         return code;
     }
     ctl_source(c, &r.s, &a);
-    call_answer_clear(&a);
     snprintf(r.s.summary, sizeof(r.s.summary), "%zu users", json_array_size(r.rows));
     return ctl_finish(c, &r.s, EXIT_HEALTHY);
 }

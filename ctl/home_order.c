@@ -343,7 +343,6 @@ static enum exit_code run(struct move *m, const char *screen)
     } else {
         code = run_with(m);
     }
-    call_answer_clear(&m->answer);
     while (m->users_n > 0) {
         free(m->users[--m->users_n].name);
     }

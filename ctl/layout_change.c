@@ -20,7 +20,6 @@ static enum status look(struct layout_change *l, enum exit_code *out_code)
     enum status s = ctl_newest_founding(l->c, &l->before, out_code);
     s = s == OK ? status_fetch(l->c, STATUS_EXPLAIN_NOTHING, &l->view, &a, out_code) : s;
     ctl_source(l->c, &l->screen, &a);
-    call_answer_clear(&a);
     return s;
 }
 
@@ -236,7 +235,6 @@ static enum exit_code submit(struct layout_change *l)
     enum status s = ctl_submit(l->c, &header, &command, CALL_REPEAT, &a, &result, &code);
     mq__result__free_unpacked(result, NULL);
     bool refused = a.outcome == MQ__OUTCOME__OUTCOME_REFUSED;
-    call_answer_clear(&a);
     if (l->invited == NULL) {
         return s != OK || o->no_wait ? code : watch(l);
     }

@@ -77,11 +77,9 @@ enum exit_code run_mailbox_list(struct ctl *c)
     }
     if (pages_end(&p) != OK) {
         screen_deinit(&s);
-        call_answer_clear(&a);
         return code;
     }
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     snprintf(s.summary, sizeof(s.summary), "%u mailboxes", s.cells_n / s.columns_n);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
@@ -156,7 +154,6 @@ static enum status show_messages(struct ctl *c, const Mq__Mailbox *m, struct scr
         }
         left -= p.page->n_messages < left ? p.page->n_messages : left;
     }
-    call_answer_clear(&a);
     return pages_end(&p);
 }
 
@@ -196,7 +193,6 @@ enum exit_code run_mailbox_show(struct ctl *c)
         return ctl_usage(c, "without --messages there is no table to write as csv");
     }
     if (mailbox_get(c, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "mailbox");
@@ -205,7 +201,6 @@ enum exit_code run_mailbox_show(struct ctl *c)
     enum status status =
         c->arguments.options.messages ? show_messages(c, result->mailboxes[0], &s, &code) : OK;
     mq__query_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     if (status != OK) {
         screen_deinit(&s);
         return code;
@@ -281,7 +276,6 @@ static enum status show_changes(struct ctl *c, const Mq__Mailbox *m, uint64_t si
         left -= p.page->n_changes < left ? p.page->n_changes : left;
     }
     bool more = p.page != NULL && p.page->more;
-    call_answer_clear(&a);
     if (pages_end(&p) != OK) {
         return p.status;
     }
@@ -301,7 +295,6 @@ enum exit_code run_mailbox_changes(struct ctl *c)
     struct screen s;
     enum exit_code code;
     if (mailbox_get(c, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "mailbox_changes");
@@ -317,7 +310,6 @@ enum exit_code run_mailbox_changes(struct ctl *c)
     text_format(s.summary, sizeof(s.summary), "%s: change %" PRIu64 ", %u changes since %" PRIu64,
                 m->name, m->change, s.cells_n / s.columns_n, since);
     mq__query_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     if (status != OK) {
         screen_deinit(&s);
         return code;
@@ -352,13 +344,11 @@ enum exit_code run_mailbox_touch(struct ctl *c)
     const char *user = c->arguments.args[0];
     if (mailbox_touch(c, user, c->arguments.args_n > 1 ? c->arguments.args[1] : "", &a, &code) !=
         OK) {
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "touch");
     ctl_source(c, &s, &a);
     text_format(s.summary, sizeof(s.summary), "the connected feeds were asked to look at %s", user);
     json_object_set_new(s.data, "user", json_text(user));
-    call_answer_clear(&a);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }

@@ -45,7 +45,6 @@ static enum exit_code close_view(struct ctl *c, struct shown *shown, bool worse)
         code = EXIT_DEGRADED;
     }
     cluster_view_free(shown->v);
-    call_answer_clear(&shown->a);
     return ctl_finish(c, &shown->s, code);
 }
 

@@ -111,12 +111,10 @@ static enum exit_code list_queues(struct ctl *c)
         if (l.shard->shard != SHARD_DIRECTORY &&
             queues_read(c, l.shard->shard, &a, queue_row, &l, &code) != OK) {
             screen_deinit(&s);
-            call_answer_clear(&a);
             return code;
         }
     }
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     snprintf(s.summary, sizeof(s.summary),
              "%" PRIu64 " queues: %" PRIu64 " messages wait, %s; %" PRIu64
              " have left for an unknown reason",
@@ -256,11 +254,9 @@ enum exit_code run_queue_list(struct ctl *c)
         ctl_source(c, &s, &a);
         text_format(s.summary, sizeof(s.summary), "%u items of %s", s.cells_n / s.columns_n,
                     c->arguments.args[0]);
-        call_answer_clear(&a);
         return ctl_finish(c, &s, EXIT_HEALTHY);
     }
     screen_deinit(&s);
-    call_answer_clear(&a);
     return code;
 }
 
@@ -325,11 +321,9 @@ enum exit_code run_queue_show(struct ctl *c)
     json_object_set_new(s.data, "items", l.rows);
     if (queue_items_read(c, 0, &body, UINT64_MAX, &a, show_item, &l, &code) != OK) {
         screen_deinit(&s);
-        call_answer_clear(&a);
         return code;
     }
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     if (l.found == 0) {
         screen_deinit(&s);
         return ctl_refuse(c, STATUS_NOT_FOUND,
@@ -357,7 +351,6 @@ enum exit_code run_queue_assign(struct ctl *c)
     }
     text_format(c->doing, sizeof(c->doing), "queue of %s", host);
     if (user_assign(c, &w, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "queue");
@@ -367,6 +360,5 @@ enum exit_code run_queue_assign(struct ctl *c)
     json_object_set_new(s.data, "host", json_text(host));
     json_object_set_new(s.data, "shard", json_text(w.to->name));
     mq__admin_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }

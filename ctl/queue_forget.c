@@ -82,7 +82,6 @@ enum exit_code run_queue_forget(struct ctl *c)
     query.body_case = MQ__QUERY__BODY_QUEUES;
     query.queues = &body;
     if (ctl_query(c, user, 0, &query, &a, &known, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     f.rows = json_array();
@@ -90,12 +89,10 @@ enum exit_code run_queue_forget(struct ctl *c)
     mq__query_result__free_unpacked(known, NULL);
     if (status != OK) {
         json_decref(f.rows);
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "queue_forgotten");
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     text_format(s.summary, sizeof(s.summary),
                 "%zu queues of %s are removed from the record, with %" PRIu64
                 " messages that waited in them",

@@ -442,7 +442,6 @@ enum exit_code run_report_lost_site(struct ctl *c)
         show_totals(&r, &sums);
     }
     store_sums_free(&sums);
-    call_answer_clear(&a);
     mq__admin_result__free_unpacked(r.feeds, NULL);
     json_decref(r.json_queue);
     json_decref(r.json_unplaced);

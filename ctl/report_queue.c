@@ -24,7 +24,6 @@ enum status report_feeds(struct report *r, enum exit_code *out_code)
     if (v != NULL && v->as_of_ms > r->now_ms) {
         r->now_ms = v->as_of_ms; /* by a clock that is behind no window would be long */
     }
-    call_answer_clear(&a);
     return s;
 }
 

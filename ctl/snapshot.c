@@ -173,7 +173,6 @@ static enum status position(struct saving *v, uint64_t *out_index, enum exit_cod
         *out_index = a.index;
         mq__query_result__free_unpacked(result, NULL);
     }
-    call_answer_clear(&a);
     return s;
 }
 

@@ -37,7 +37,7 @@ static enum status ask(struct ctl *c, int explain, uint64_t until_ms, struct clu
         s = a->status != OK ? a->status : STATUS_INTERNAL;
         return error_set(e, s, "%s: %s", a->node, a->text[0] != '\0' ? a->text : status_text(s));
     }
-    Mq__AdminResult *result = mq__admin_result__unpack(NULL, a->payload_size, a->payload);
+    Mq__AdminResult *result = mq__admin_result__unpack(NULL, a->payload.size, a->payload.data);
     s = result != NULL && result->status != NULL ? cluster_view_read(result->status, v)
                                                  : STATUS_MALFORMED;
     v->result = result;
@@ -71,11 +71,9 @@ static struct cluster_view *ask_round(struct ctl *c, int explain, struct call_an
             cluster_view_free(best);
             best = v;
             best_at = (first + i) % n;
-            call_answer_clear(out_answer);
             *out_answer = a;
         } else {
             cluster_view_free(v);
-            call_answer_clear(&a);
         }
         if (out_why->text[0] == '\0' || (s != OK && out_why->status == STATUS_UNREACHABLE)) {
             *out_why = now;
@@ -451,7 +449,6 @@ enum exit_code status_once(struct ctl *c, enum exit_code *out_cluster)
     *out_cluster = status_exit_code(v, cluster_severity(v));
     json_object_set_new(s.data, "cluster_severity", json_text(severity_name(cluster_severity(v))));
     cluster_view_free(v);
-    call_answer_clear(&a);
     return ctl_finish(c, &s, code);
 }
 

@@ -143,7 +143,6 @@ enum exit_code run_store_list(struct ctl *c)
     uint64_t now_ms = clock_wall_ms(&clock_system);
     if (store_sums_fetch(c, c->arguments.options.all, &a, &sums, &code) != OK) {
         store_sums_free(&sums);
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "stores");
@@ -169,6 +168,5 @@ enum exit_code run_store_list(struct ctl *c)
     snprintf(s.summary, sizeof(s.summary), "%" PRIu64 " messages of %" PRIu64 " mailboxes (%s)",
              sums.messages, sums.mailboxes, size_format(sums.bytes, text));
     store_sums_free(&sums);
-    call_answer_clear(&a);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }

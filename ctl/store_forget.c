@@ -190,6 +190,5 @@ enum exit_code run_store_forget(struct ctl *c)
     text_format(c->doing, sizeof(c->doing), "store %s", f.store);
     enum exit_code code = run_with(&f);
     store_sums_free(&f.sums);
-    call_answer_clear(&f.answer);
     return code;
 }

@@ -28,7 +28,6 @@ static void forget(struct switchover *w)
     mq__admin_result__free_unpacked(w->result, NULL);
     w->result = NULL;
     w->plan = NULL;
-    call_answer_clear(&w->answer);
 }
 
 /* hash NULL: the plan only. */

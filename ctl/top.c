@@ -43,7 +43,6 @@ struct top {
 static void look_free(struct look *l)
 {
     cluster_view_free(l->view);
-    call_answer_clear(&l->answer);
     memset(l, 0, sizeof(*l));
 }
 

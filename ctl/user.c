@@ -61,7 +61,6 @@ void user_tell_feeds(struct ctl *c, const char *user, bool removed)
     header.op = MQ__OP__OP_TOUCH;
     (void)caller_call(c->caller, &header, payload, CALL_THIS_NODE, caller_now_ms() + TELL_MS_MAX,
                       &a, &e);
-    call_answer_clear(&a);
 }
 
 /* ---- list ---- */
@@ -111,11 +110,9 @@ enum exit_code run_user_list(struct ctl *c)
     }
     if (pages_end(&p) != OK) {
         screen_deinit(&s);
-        call_answer_clear(&a);
         return code;
     }
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     snprintf(s.summary, sizeof(s.summary), "%zu users", json_array_size(rows));
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
@@ -145,9 +142,7 @@ static enum exit_code assign_all(struct ctl *c, struct user_assignment *w)
         Mq__AdminResult *result;
         w->user = line;
         text_format(c->doing, sizeof(c->doing), "user %s, after %" PRIu64 " others", line, n);
-        call_answer_clear(&a);
         if (user_assign(c, w, &a, &result, &code) != OK) {
-            call_answer_clear(&a);
             return code;
         }
         mq__admin_result__free_unpacked(result, NULL);
@@ -156,7 +151,6 @@ static enum exit_code assign_all(struct ctl *c, struct user_assignment *w)
     }
     screen_init(&s, "users");
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     text_format(s.summary, sizeof(s.summary), "%" PRIu64 " users are assigned to %s", n, w->shard);
     json_object_set_new(s.data, "assigned", json_u64(n));
     return ctl_finish(c, &s, EXIT_HEALTHY);
@@ -177,7 +171,6 @@ enum exit_code run_user_assign(struct ctl *c)
     }
     text_format(c->doing, sizeof(c->doing), "user %s", w.user);
     if (user_assign(c, &w, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     user_tell_feeds(c, w.user, false);
@@ -188,7 +181,6 @@ enum exit_code run_user_assign(struct ctl *c)
     json_object_set_new(s.data, "user", json_text(w.user));
     json_object_set_new(s.data, "shard", json_text(w.to->name));
     mq__admin_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
 
@@ -210,7 +202,6 @@ enum exit_code run_user_show(struct ctl *c)
     query.body_case = MQ__QUERY__BODY_USER;
     query.user = &body;
     if (ctl_query(c, "", SHARD_DIRECTORY, &query, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     if (result->n_users == 0) {
@@ -234,6 +225,5 @@ enum exit_code run_user_show(struct ctl *c)
         code = ctl_finish(c, &s, EXIT_HEALTHY);
     }
     mq__query_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     return code;
 }

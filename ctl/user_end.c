@@ -225,7 +225,6 @@ enum exit_code run_user_remove(struct ctl *c)
     struct removal r = {.c = c};
     enum exit_code code = remove_users(&r);
     free(r.of);
-    call_answer_clear(&r.answer);
     return code;
 }
 
@@ -248,13 +247,11 @@ enum exit_code run_user_rename(struct ctl *c)
         "rename";
     if (find_shard(c, body.user, &a, &body.shard, &code) != OK ||
         ctl_admin(c, SHARD_DIRECTORY, &admin, CALL_REPEAT, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     mq__admin_result__free_unpacked(result, NULL);
     screen_init(&s, "user_renamed");
     ctl_source(c, &s, &a);
-    call_answer_clear(&a);
     text_format(s.summary, sizeof(s.summary), "the record of %s is that of %s now", body.user,
                 body.to);
     json_object_set_new(s.data, "user", json_text(body.to));
@@ -286,6 +283,5 @@ enum exit_code run_user_move(struct ctl *c)
                     "%s is in shard %s. The feeds report the mail there", u.name, to->name);
         code = ctl_finish(c, &s, EXIT_HEALTHY);
     }
-    call_answer_clear(&r.answer);
     return code;
 }

@@ -147,7 +147,6 @@ enum exit_code run_verify(struct ctl *c)
     admin.body_case = MQ__ADMIN__BODY_VERIFY;
     admin.verify = &verify;
     if (ctl_admin(c, SHARD_DIRECTORY, &admin, 0, &a, &result, &code) != OK) {
-        call_answer_clear(&a);
         return code;
     }
     screen_init(&s, "verify");
@@ -183,7 +182,6 @@ enum exit_code run_verify(struct ctl *c)
     snprintf(s.summary, sizeof(s.summary), "%zu copies %s: %u differ, %u not verified", n,
              deep ? "verified from every pair" : "compared", bad, unknown);
     mq__admin_result__free_unpacked(result, NULL);
-    call_answer_clear(&a);
     return ctl_finish(c, &s,
                       bad > 0        ? EXIT_CRITICAL
                       : unknown == n ? EXIT_NO_QUORUM

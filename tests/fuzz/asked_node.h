@@ -47,12 +47,6 @@ void caller_close(struct caller *c)
     (void)c;
 }
 
-void call_answer_clear(struct call_answer *a)
-{
-    free(a->payload);
-    memset(a, 0, sizeof(*a));
-}
-
 const struct tls_identity *caller_identity(const struct caller *c)
 {
     (void)c;

@@ -112,14 +112,13 @@ static void say(struct source *s, char *out, size_t size)
 /* As on_done() of the caller puts a response into an answer. */
 static void fill(struct source *s, uint8_t kind, Mq__Op op, struct call_answer *a)
 {
-    struct bytes payload = {NULL, 0};
-    a->outcome = MQ__OUTCOME__OUTCOME_APPLIED;
+    *a = (struct call_answer){.outcome = MQ__OUTCOME__OUTCOME_APPLIED};
     snprintf(a->node, sizeof(a->node), "n%u", asked.calls % ASKED_NODES + 1);
     if (kind < 0x80) {
-        payload = answer_built(s, op, kind >= 0x60);
+        a->payload = answer_built(s, op, kind >= 0x60);
     } else if (kind < 0xc0) {
         size_t n = source_byte(s);
-        payload = source_bytes(s, n << 8 | source_byte(s));
+        a->payload = source_bytes(s, n << 8 | source_byte(s));
     } else {
         a->outcome = source_byte(s) % 4u;
         a->status = source_byte(s) % STATUS_COUNT;
@@ -129,12 +128,6 @@ static void fill(struct source *s, uint8_t kind, Mq__Op op, struct call_answer *
     a->index = a->epoch = a->term = kind;
     a->age_ms = kind % 2 == 0 ? kind : UINT64_MAX;
     a->shard = kind % 4u;
-    a->payload = malloc(payload.size + 1);
-    CHECK(a->payload != NULL);
-    if (payload.size > 0) {
-        memcpy(a->payload, payload.data, payload.size);
-    }
-    a->payload_size = payload.size;
 }
 
 enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct bytes payload,
@@ -153,7 +146,6 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
     if (kind >= 0xe0) {
         return error_set(e, source_byte(s) % (STATUS_COUNT - 1u) + 1u, "no answer");
     }
-    call_answer_clear(out_answer);
     fill(s, kind, header->op, out_answer);
     return OK;
 }

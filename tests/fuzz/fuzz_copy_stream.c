@@ -150,12 +150,10 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
     f.shards = shards;
     shard.n_members = f.n_nodes = f.n_shards = 1;
     r.founding = c->calls++ == 0 ? &f : NULL;
-    call_answer_clear(out_answer);
-    out_answer->outcome = MQ__OUTCOME__OUTCOME_APPLIED;
-    out_answer->payload_size = mq__query_result__get_packed_size(&r);
-    out_answer->payload = malloc(out_answer->payload_size + 1);
-    CHECK(out_answer->payload != NULL);
-    mq__query_result__pack(&r, out_answer->payload);
+    static uint8_t packed[512];
+    CHECK(mq__query_result__get_packed_size(&r) <= sizeof(packed));
+    *out_answer = (struct call_answer){.outcome = MQ__OUTCOME__OUTCOME_APPLIED,
+                                       .payload = {packed, mq__query_result__pack(&r, packed)}};
     return OK;
 }
 

@@ -133,13 +133,13 @@ static uint64_t position_of(const Mq__Query *q)
 
 static void take(struct call_answer *a, const ProtobufCMessage *m)
 {
-    call_answer_clear(a);
-    a->outcome = MQ__OUTCOME__OUTCOME_APPLIED;
-    snprintf(a->node, sizeof(a->node), "n1");
-    a->payload_size = protobuf_c_message_get_packed_size(m);
-    a->payload = malloc(a->payload_size + 1);
-    CHECK(a->payload != NULL);
-    protobuf_c_message_pack(m, a->payload);
+    static uint8_t *packed;
+    free(packed);
+    packed = malloc(protobuf_c_message_get_packed_size(m) + 1);
+    CHECK(packed != NULL);
+    *a = (struct call_answer){.outcome = MQ__OUTCOME__OUTCOME_APPLIED,
+                              .node = "n1",
+                              .payload = {packed, protobuf_c_message_pack(m, packed)}};
 }
 
 static void answer_query(const Mq__Query *q, struct call_answer *a)
@@ -199,12 +199,6 @@ enum status caller_open(const struct ctl_config *config, const struct options *o
 void caller_close(struct caller *c)
 {
     (void)c;
-}
-
-void call_answer_clear(struct call_answer *a)
-{
-    free(a->payload);
-    memset(a, 0, sizeof(*a));
 }
 
 const struct tls_identity *caller_identity(const struct caller *c)

@@ -139,7 +139,6 @@ static json_t *report(void)
     enum exit_code code = EXIT_HEALTHY;
     CHECK_OK(report_queues(&r, &a, &code));
     report_queues_show(&r);
-    call_answer_clear(&a);
     return json_object_get(screen.data, "queue");
 }
 
