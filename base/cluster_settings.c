@@ -74,9 +74,8 @@ const struct cluster_setting *cluster_setting_find(const char *key, struct error
         }
         suggestion_offer(&near, keys[i]);
     }
-    (void)error_set(e, STATUS_INVALID, "there is no setting %s of the cluster%s%s%s", key,
-                    near.best != NULL ? ", did you mean " : "; clusterctl config get lists them",
-                    near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
+    (void)error_set(e, STATUS_INVALID, "there is no setting %s of the cluster%s", key,
+                    suggestion_text(&near, "; clusterctl config get lists them"));
     return NULL;
 }
 

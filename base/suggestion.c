@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "base/text.h"
+
 static unsigned least(unsigned a, unsigned b, unsigned c)
 {
     unsigned m = a < b ? a : b;
@@ -53,4 +55,13 @@ void suggestion_offer(struct suggestion *s, const char *candidate)
         s->distance = d;
         s->best = candidate;
     }
+}
+
+const char *suggestion_text(struct suggestion *s, const char *otherwise)
+{
+    if (s->best == NULL) {
+        return otherwise;
+    }
+    text_format(s->text, sizeof(s->text), ", did you mean %s?", s->best);
+    return s->text;
 }

@@ -240,6 +240,16 @@ void cluster_view_free(struct cluster_view *v)
     }
 }
 
+const struct view_shard *cluster_view_shard(const struct cluster_view *v, uint32_t shard)
+{
+    for (unsigned i = 0; i < v->shards_n; i++) {
+        if (v->shards[i].shard == shard) {
+            return &v->shards[i];
+        }
+    }
+    return NULL;
+}
+
 const struct view_replica *cluster_view_replica(const struct view_shard *s, unsigned node)
 {
     for (unsigned i = 0; i < s->replicas_n; i++) {

@@ -84,6 +84,8 @@ struct cluster_view {
 enum status cluster_view_read(const Mq__StatusView *v, struct cluster_view *out_view);
 /* Allocated by calloc; with what it was read from, if it owns that. NULL is fine. */
 void cluster_view_free(struct cluster_view *v);
+/* NULL when the view lacks the shard. */
+const struct view_shard *cluster_view_shard(const struct cluster_view *v, uint32_t shard);
 /* NULL when the node holds no copy. */
 const struct view_replica *cluster_view_replica(const struct view_shard *s, unsigned node);
 /* Of several hosts of a store, one that speaks and has looked at its Dovecot, else any; or NULL. */

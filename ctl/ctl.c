@@ -291,9 +291,8 @@ enum status ctl_shard(struct ctl *c, const char *text, const Mq__FoundingShard *
         }
         suggestion_offer(&near, f->shards[i]->name);
     }
-    *out_code = ctl_refuse(c, STATUS_NOT_FOUND, "there is no shard %s%s%s%s", text,
-                           near.best != NULL ? ", did you mean " : "",
-                           near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
+    *out_code =
+        ctl_refuse(c, STATUS_NOT_FOUND, "there is no shard %s%s", text, suggestion_text(&near, ""));
     return STATUS_NOT_FOUND;
 }
 
@@ -316,9 +315,8 @@ enum status ctl_node(struct ctl *c, const char *text, const Mq__FoundingNode **o
         }
         suggestion_offer(&near, f->nodes[i]->name);
     }
-    *out_code = ctl_refuse(c, STATUS_NOT_FOUND, "there is no node %s%s%s%s", text,
-                           near.best != NULL ? ", did you mean " : "",
-                           near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
+    *out_code =
+        ctl_refuse(c, STATUS_NOT_FOUND, "there is no node %s%s", text, suggestion_text(&near, ""));
     return STATUS_NOT_FOUND;
 }
 

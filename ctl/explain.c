@@ -106,16 +106,6 @@ static void show(const struct cluster_view *v, const struct view_shard *shard, s
     show_candidates(v, shard, e, s);
 }
 
-static const struct view_shard *find(const struct cluster_view *v, uint32_t shard)
-{
-    for (unsigned i = 0; i < v->shards_n; i++) {
-        if (v->shards[i].shard == shard) {
-            return &v->shards[i];
-        }
-    }
-    return NULL;
-}
-
 enum exit_code run_explain(struct ctl *c)
 {
     const Mq__FoundingShard *wanted;
@@ -127,7 +117,7 @@ enum exit_code run_explain(struct ctl *c)
         status_fetch(c, (int)wanted->shard, &v, &a, &code) != OK) {
         return code;
     }
-    const struct view_shard *shard = find(v, wanted->shard);
+    const struct view_shard *shard = cluster_view_shard(v, wanted->shard);
     if (shard == NULL || v->said->explanation == NULL) {
         code = ctl_refuse(c, STATUS_VERSION, "%s runs a version that cannot explain this", a.node);
     } else {

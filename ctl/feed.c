@@ -206,10 +206,9 @@ enum exit_code run_feed_show(struct ctl *c)
     }
     json_object_set_new(shown.s.data, "feeds", rows);
     if (n == 0) {
-        code = ctl_refuse(c, STATUS_NOT_FOUND, "no feed%s%s has spoken in the last day%s%s%s",
+        code = ctl_refuse(c, STATUS_NOT_FOUND, "no feed%s%s has spoken in the last day%s",
                           host != NULL ? " on " : "", host != NULL ? host : "",
-                          near.best != NULL ? ", did you mean " : "",
-                          near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
+                          suggestion_text(&near, ""));
         screen_deinit(&shown.s);
         cluster_view_free(shown.v);
         return code;

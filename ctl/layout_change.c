@@ -31,16 +31,6 @@ Mq__FoundingNode *layout_change_node(struct layout_change *l, enum exit_code *ou
                : NULL;
 }
 
-static const struct view_shard *seen_shard(const struct cluster_view *v, shard_id shard)
-{
-    for (unsigned i = 0; i < v->shards_n; i++) {
-        if (v->shards[i].shard == shard) {
-            return &v->shards[i];
-        }
-    }
-    return NULL;
-}
-
 /* ---- checks ---- */
 
 static void check(struct layout_change *l, const char *name, const char *text, const char *culprit)
@@ -121,7 +111,7 @@ static void check_all(struct layout_change *l)
     }
     for (size_t i = 0; i < next->n_shards; i++) {
         const Mq__FoundingShard *s = next->shards[i], *was = layout_shard(l->before, s->shard);
-        const struct view_shard *seen = seen_shard(l->view, s->shard);
+        const struct view_shard *seen = cluster_view_shard(l->view, s->shard);
         unsigned voters = voters_of(next, s, NULL);
         bool few = voters < VOTERS_MIN && seen != NULL && voters < seen->voters;
         bool works = was == NULL ? most_are_up(l->view) : seen != NULL && keeps_quorum(l, seen);
@@ -167,7 +157,7 @@ static void open_work(const struct layout_change *l, const struct view_shard *s,
 static void progress(const struct layout_change *l, struct sentence *t)
 {
     for (size_t i = 0; i < l->before->n_shards && t->used == 0; i++) {
-        const struct view_shard *s = seen_shard(l->view, l->before->shards[i]->shard);
+        const struct view_shard *s = cluster_view_shard(l->view, l->before->shards[i]->shard);
         if (s == NULL || s->leader < 0) {
             sentence_add(t, "%s elects a leader", l->before->shards[i]->name);
         } else {

@@ -384,9 +384,8 @@ static enum status check_site(struct report *r, const Mq__Founding *f,
         known = known || (sums->of[i].site[0] != '\0' && there(r, &sums->of[i]));
     }
     if (!known) {
-        *out_code = ctl_refuse(r->c, STATUS_NOT_FOUND, "there is no site %s%s%s%s", r->site,
-                               near.best != NULL ? ", did you mean " : "",
-                               near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
+        *out_code = ctl_refuse(r->c, STATUS_NOT_FOUND, "there is no site %s%s", r->site,
+                               suggestion_text(&near, ""));
     }
     return known ? OK : STATUS_NOT_FOUND;
 }

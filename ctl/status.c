@@ -146,10 +146,9 @@ void status_source(const struct cluster_view *v, const struct call_answer *a, st
     s->quorum = v->quorum && !local;
     s->age_ms = v->quorum_ms;
     s->as_of_ms = v->as_of_ms;
-    for (unsigned i = 0; i < v->shards_n; i++) {
-        if (v->shards[i].shard == SHARD_DIRECTORY) {
-            s->epoch = v->shards[i].epoch;
-        }
+    const struct view_shard *directory = cluster_view_shard(v, SHARD_DIRECTORY);
+    if (directory != NULL) {
+        s->epoch = directory->epoch;
     }
     if (!v->quorum && !v->local_majority) {
         s->verdict = true;

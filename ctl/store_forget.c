@@ -65,9 +65,8 @@ static enum exit_code unknown(struct forgetting *f)
     for (unsigned i = 0; i < f->sums.n; i++) {
         suggestion_offer(&near, f->sums.of[i].store);
     }
-    return ctl_refuse(f->c, STATUS_NOT_FOUND, "no shard knows a store %s%s%s%s", f->store,
-                      near.best != NULL ? ", did you mean " : "",
-                      near.best != NULL ? near.best : "", near.best != NULL ? "?" : "");
+    return ctl_refuse(f->c, STATUS_NOT_FOUND, "no shard knows a store %s%s", f->store,
+                      suggestion_text(&near, ""));
 }
 
 static void fill(const struct forgetting *f, struct screen *s)

@@ -150,9 +150,11 @@ static void a_slip_is_near_and_another_word_is_not(void)
     suggestion_offer(&s, "shards");
     suggestion_offer(&s, "status");
     CHECK_STR_EQ(s.best, "status");
+    CHECK_STR_EQ(suggestion_text(&s, "; see the help"), ", did you mean status?");
     suggestion_init(&s, "frobnicate");
     suggestion_offer(&s, "status");
     CHECK(s.best == NULL);
+    CHECK_STR_EQ(suggestion_text(&s, "; see the help"), "; see the help");
 }
 
 CHECK_MAIN
