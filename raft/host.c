@@ -239,25 +239,20 @@ static enum status receive_read(struct host *h, node_id from, const struct frame
 
 enum status host_receive(struct host *h, node_id from, const struct frame *f)
 {
-    enum status status = STATUS_MALFORMED;
     if (h->failed || h->frozen) {
         return STATUS_CLOSED;
     }
     switch (f->kind) {
         case FRAME_RAFT:
-            status = receive_raft(h, from, f);
-            break;
+            return receive_raft(h, from, f);
         case FRAME_READ_ROUND:
         case FRAME_READ_ACK:
         case FRAME_READ_INDEX:
         case FRAME_READ_INDEX_ACK:
-            status = receive_read(h, from, f);
-            break;
+            return receive_read(h, from, f);
         default:
-            break;
+            return STATUS_MALFORMED;
     }
-    h->foreign_frames += status != OK ? 1 : 0;
-    return status;
 }
 
 void host_peer_up(struct host *h, node_id node)

@@ -56,7 +56,6 @@ struct shard_submit {
     bool cross_site;      /* data voters of two sites have it on disk */
     /* the shard's */
     struct list link;
-    uint64_t entry_index; /* 0: still in the open batch, or before it */
     uint32_t ordinal;
     struct fair_item turn; /* while it waits for its turn */
     struct block *kept;    /* a copy of the command meanwhile */
@@ -125,7 +124,7 @@ struct shard_view {
     uint64_t replica, leader_replica;
     node_id leader_node; /* 0 = not known */
     uint64_t term, vote;
-    uint64_t first_index, last_index, stored_index, commit_index, applied_index,
+    uint64_t first_index, last_index, commit_index, applied_index,
         committed_index; /* committed: visible to readers */
     uint64_t checkpoint_index;
     uint64_t stopped_index, stopped_term; /* of the entry that can't be applied here; 0 = none */

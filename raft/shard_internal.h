@@ -301,7 +301,6 @@ struct host {
     struct {
         uint64_t wall_ms, at_ms; /* its clock, and our monotonic then; 0: never read */
     } peer_clocks[NODES_MAX + 1];
-    uint64_t foreign_frames;
     struct list copy_sources;
     uint32_t copies_abandoned; /* their sources are freed when their job is done */
     bool stopping;

@@ -118,7 +118,6 @@ void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *o
         v->first_index = log_first_index(s->host->log, s->o.shard);
         v->last_index = log_last_index(s->host->log, s->o.shard);
     }
-    v->stored_index = s->stored;
     v->commit_index = s->commit;
     v->applied_index = s->applier.applied;
     v->committed_index = s->applier.visible;

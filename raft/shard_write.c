@@ -136,10 +136,6 @@ static void remember_entry(struct shard *s, uint64_t index)
     w->open_load = (struct load){0, 0};
     list_init(&p->submits);
     list_splice(&p->submits, &w->open);
-    list_each(n, &p->submits)
-    {
-        container_of(n, struct shard_submit, link)->entry_index = index;
-    }
 }
 
 /* Makes the open batch the payload of entry `index`, and empties the builder. */
@@ -438,7 +434,6 @@ void shard_submit(struct shard *s, struct shard_submit *r)
     r->term = 0;
     r->result = NULL;
     r->cross_site = false;
-    r->entry_index = 0;
     r->kept = NULL;
     r->link = (struct list){NULL, NULL};
     s->dirty = true;

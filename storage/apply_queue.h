@@ -15,8 +15,6 @@
 #define QUEUE_ITEMS_MAX   300u
 #define QUEUE_MISSING_MAX 500u
 #define QUEUE_EVENTS_MAX  500u
-#define QUEUE_CLOSE_ROWS \
-    6u /* what closing one item touches at most: item, place, the oldest one's two, expiry */
 #define QUEUE_CLOCK_S \
     2u /* by how much two times of a host may be mistaken: seconds of logs are cut */
 

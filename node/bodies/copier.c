@@ -218,7 +218,6 @@ static void user_copied(struct copier *c, struct copy_user *u, uint64_t took_ms,
 
 static void user_failed(struct copier *c, struct copy_user *u, enum mail_end end, const char *why)
 {
-    c->failed_total++;
     u->failures++;
     forget_state(c, u);
     log_warn("event=copy.failed user=%s failures=%u end=%s why=\"%s\"", u->name, u->failures,

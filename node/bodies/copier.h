@@ -129,7 +129,7 @@ struct copier {
     struct copier_lane *lanes;
     unsigned lanes_n;
     struct list waiting[COPY_QUEUES], resting; /* resting: until not_before_ms */
-    uint64_t runs_total, failed_total;
+    uint64_t runs_total;
     struct throttle throttle;
     unsigned next_lane;
     uint64_t states_bytes;

@@ -85,8 +85,6 @@ static void session_over(struct gate_session *s, enum mail_end end, const char *
     if (s->list != NULL) {
         child_kill(&s->list->child);
     }
-    g->runs_total += ran;
-    g->refused_total += !ran;
     if (end >= MAIL_END_FAILED) {
         log_warn("event=gate.ended user=%s from=%s end=%s why=\"%s\"", s->user,
                  s->connected ? tls_peer(s->relay.connection.tls)->name : "-", words_mail_end(end),

@@ -49,7 +49,6 @@ struct gate {
     unsigned sessions_n;
     struct places greeting; /* those of them that have shown no certificate yet */
     struct refused_lines refused_lines;
-    uint64_t runs_total, refused_total;
     bool stopping;
 };
 

@@ -10,7 +10,6 @@
 #include "base/disk.h"
 #include "base/error.h"
 
-#define RECORD_FILE_LINES_MAX 600
 #define RECORD_FILE_BYTES_MAX 32768
 
 struct record_file {

@@ -562,10 +562,7 @@ unsigned link_breaks(const struct link *l, uint64_t now_ms)
 enum status link_send_block(struct link *l, enum channel channel, const struct block *frame)
 {
     struct link_channel *ch = &l->channels[channel];
-    enum status s =
-        ch->state == LINK_UP ? connection_send_block(&ch->connection, frame) : STATUS_CLOSED;
-    l->dropped_total += s != OK;
-    return s;
+    return ch->state == LINK_UP ? connection_send_block(&ch->connection, frame) : STATUS_CLOSED;
 }
 
 enum status link_send_frame(struct link *l, enum channel channel, enum frame_kind kind,

@@ -90,7 +90,6 @@ struct link {
     uint64_t held_incarnation;       /* of the other when this connection was last made */
     uint64_t breaks_ms[BREAKS_KEPT]; /* when it came back to the same life of the other, a ring */
     uint32_t breaks_next;
-    uint64_t dropped_total;
     char text[160]; /* why it is down */
 };
 

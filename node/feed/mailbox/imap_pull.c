@@ -370,7 +370,6 @@ enum status imap_pull_add(struct imap_pull *p, struct imap_fetch *f)
     }
     if (s == OK) {
         p->page.messages[p->page.messages_n++] = m;
-        p->messages_read++;
         p->keywords_dropped += f->keywords_dropped;
     }
     return s;

@@ -144,7 +144,7 @@ struct imap_pull {
     struct pull_range *ranges;
     uint32_t ranges_n, ranges_capacity;
     struct pull_page page;
-    uint64_t messages_read, keywords_dropped;
+    uint64_t keywords_dropped;
     uint64_t keywords_dropped_before; /* when this mailbox began */
     enum status result;
     char result_text[256];

@@ -159,7 +159,6 @@ struct visit {
     struct report_box box;
     char box_name[MAILBOX_NAME_MAX + 1];
     struct report_slice slice;
-    uint32_t slice_last_max;
 };
 
 /* v is zeroed by the caller, with done and arg set. NO_MEMORY: never calls back. */

@@ -223,7 +223,6 @@ static void split(struct visit *v)
                    v->ask.text);
         return;
     }
-    v->slice_last_max = half;
     v->slice = report_slice(&v->pull.page, v->slice.first_uid, half);
     ask_send(&v->ask);
 }

@@ -132,7 +132,6 @@ void visit_report_page(struct visit *v)
     v->world->counters->pages++;
     v->world->counters->messages += v->pull.page.messages_n;
     v->world->counters->vanished += v->pull.page.vanished_n;
-    v->slice_last_max = UINT32_MAX;
     v->slice = report_slice(&v->pull.page, v->pull.page.first_uid, UINT32_MAX);
     visit_ask(v, ASK_SLICE);
 }
