@@ -70,7 +70,8 @@ static void close_revoked(struct certificates *c)
     list_each(at, &c->self->loop->connections)
     {
         struct connection *connection = container_of(at, struct connection, link);
-        if (connection->tls != NULL && !connection->closing && tls_revoked(connection->tls, text)) {
+        if (connection->tls != NULL && !connection_closing(connection) &&
+            tls_revoked(connection->tls, text)) {
             log_warn(
                 "event=connection.revoked message=MQ-CONNECTION-REFUSED address=%s text=\"%s\"",
                 connection->address, text);

@@ -82,7 +82,7 @@ static void on_close(uv_handle_t *handle)
 
 void connection_close(struct connection *c, enum status why, const char *format, ...)
 {
-    if (c->closing) {
+    if (connection_closing(c)) {
         return;
     }
     va_list args;
@@ -90,8 +90,9 @@ void connection_close(struct connection *c, enum status why, const char *format,
     text_format_list(c->text, sizeof(c->text), format, args);
     va_end(args);
     c->why = why;
-    c->closing = true;
-    if (c->cipher.size > 0 && !c->writing && c->started) { /* the alert, as far as it goes */
+    c->end = CONNECTION_CLOSING;
+    if (c->cipher.size > 0 && !c->writing &&
+        c->stage != CONNECTION_NEW) { /* the alert, as far as it goes */
         uv_buf_t b = uv_buf_init((char *)c->cipher.data, (unsigned)c->cipher.size);
         (void)uv_try_write(&c->stream, &b, 1);
     }
@@ -100,7 +101,7 @@ void connection_close(struct connection *c, enum status why, const char *format,
 
 void connection_set_established(struct connection *c, uint32_t silence_ms_max)
 {
-    c->established = true;
+    c->stage = CONNECTION_ESTABLISHED;
     c->silence_ms_max = silence_ms_max;
 }
 
@@ -120,7 +121,7 @@ void connection_keep_alive(uv_tcp_t *tcp)
 
 static void mark_dirty(struct connection *c)
 {
-    if (!list_linked(&c->dirty_link) && !c->closing) {
+    if (!list_linked(&c->dirty_link) && !connection_closing(c)) {
         list_push_back(&c->loop->dirty, &c->dirty_link);
     }
 }
@@ -137,7 +138,7 @@ size_t connection_held(const struct connection *c)
 
 static enum status room(struct connection *c, size_t size)
 {
-    if (c->closing || c->close_when_flushed) {
+    if (c->end != CONNECTION_OPEN) {
         return STATUS_CLOSED;
     }
     return connection_queued(c) + size > c->out_bytes_max ? STATUS_FULL : OK;
@@ -170,12 +171,12 @@ enum status connection_send_block(struct connection *c, const struct block *fram
 
 void connection_finish(struct connection *c, enum status why, const char *text)
 {
-    if (c->close_when_flushed || c->closing) {
+    if (c->end != CONNECTION_OPEN) {
         return;
     }
     c->why = why;
     snprintf(c->text, sizeof(c->text), "%s", text);
-    c->close_when_flushed = true;
+    c->end = CONNECTION_FINISHING;
     mark_dirty(c);
 }
 
@@ -191,7 +192,7 @@ static enum status encrypt(struct connection *c)
 {
     size_t n = c->out.size - c->out_at;
     enum status s = OK;
-    if (n == 0 || !c->is_ready) {
+    if (n == 0 || c->stage < CONNECTION_READY) {
         return OK;
     }
     n = n < CHUNK_BYTES ? n : CHUNK_BYTES;
@@ -216,7 +217,7 @@ static void on_written(uv_write_t *request, int rv)
     buffer_clear(&c->flight);
     c->flight_at = 0;
     give_back(&c->flight);
-    if (c->closing) {
+    if (connection_closing(c)) {
         return;
     }
     if (rv != 0) {
@@ -260,7 +261,7 @@ static void write_cipher(struct connection *c)
 static size_t flush(struct connection *c)
 {
     size_t size = 0;
-    if (c->closing || c->writing) {
+    if (connection_closing(c) || c->writing) {
         return 0;
     }
     if (c->cipher.size < CHUNK_BYTES && encrypt(c) != OK) {
@@ -272,12 +273,12 @@ static size_t flush(struct connection *c)
         size = c->cipher.size;
         write_cipher(c);
     }
-    if (c->closing || c->writing || !c->is_ready) {
+    if (connection_closing(c) || c->writing || c->stage < CONNECTION_READY) {
         return size;
     }
     if (c->out.size > c->out_at) {
         mark_dirty(c);
-    } else if (c->close_when_flushed) {
+    } else if (c->end == CONNECTION_FINISHING) {
         char text[CONNECTION_TEXT_MAX];
         memcpy(text, c->text, sizeof(text));
         connection_close(c, c->why, "%s", text);
@@ -336,7 +337,7 @@ static void compact(struct connection *c)
 
 static bool waits_for_next_turn(struct connection *c)
 {
-    if (c->is_ready || c->handshake_steps_max == 0) {
+    if (c->stage >= CONNECTION_READY || c->handshake_steps_max == 0) {
         return false;
     }
     bool waits = c->loop->handshake_steps >= c->handshake_steps_max;
@@ -387,7 +388,7 @@ static void set_paused(struct connection *c, bool paused)
     c->paused = paused;
     if (paused) {
         uv_read_stop(&c->stream);
-    } else if (!c->closing) {
+    } else if (!connection_closing(c)) {
         uv_read_start(&c->stream, on_alloc, on_read);
     }
 }
@@ -396,12 +397,13 @@ static void frames(struct connection *c)
 {
     bool took = false;
     c->in_frames = true;
-    while (!c->closing && !c->paused && c->in.size > c->in_at) {
+    while (!connection_closing(c) && !c->paused && c->in.size > c->in_at) {
         struct frame f;
         size_t size = 0;
         enum status s =
             frame_decode((struct bytes){c->in.data + c->in_at, c->in.size - c->in_at}, &f, &size);
-        if (s == STATUS_BUSY && (c->established || size <= GREETING_BYTES_MAX)) {
+        if (s == STATUS_BUSY &&
+            (c->stage == CONNECTION_ESTABLISHED || size <= GREETING_BYTES_MAX)) {
             break;
         }
         s = s == STATUS_BUSY ? STATUS_TOO_BIG : s;
@@ -427,7 +429,7 @@ static void frames(struct connection *c)
     } else if (took || c->partial_since_ms == 0) {
         c->partial_since_ms = c->loop->now_ms;
     }
-    if (!c->closing) {
+    if (!connection_closing(c)) {
         compact(c);
     }
 }
@@ -439,11 +441,11 @@ static void receive(struct connection *c, const uint8_t *data, size_t size)
     if (c->cipher.size > 0) {
         mark_dirty(c);
     }
-    if (!c->is_ready && s == OK && (c->tls == NULL || tls_ready(c->tls))) {
-        c->is_ready = true;
+    if (c->stage < CONNECTION_READY && s == OK && (c->tls == NULL || tls_ready(c->tls))) {
+        c->stage = CONNECTION_READY;
         c->ops->ready(c);
     }
-    if (c->is_ready && !c->closing) {
+    if (c->stage >= CONNECTION_READY && !connection_closing(c)) {
         frames(c); /* what came before a failure counts */
     }
     if (s == STATUS_CLOSED) {
@@ -456,7 +458,7 @@ static void receive(struct connection *c, const uint8_t *data, size_t size)
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct connection *c = stream->data;
-    if (c->closing || n == 0 || n == UV_ENOBUFS) {
+    if (connection_closing(c) || n == 0 || n == UV_ENOBUFS) {
         return;
     }
     if (n < 0) {
@@ -475,7 +477,7 @@ void connection_pause(struct connection *c)
 
 void connection_resume(struct connection *c)
 {
-    if (c->closing || !c->paused) {
+    if (connection_closing(c) || !c->paused) {
         return;
     }
     set_paused(c, false);
@@ -500,10 +502,10 @@ bool connection_name_address(struct connection *c, struct sockaddr_storage *out_
 void connection_start(struct connection *c, struct tls_context *context, bool server,
                       const char *const *alpns)
 {
-    if (c->closing) {
+    if (connection_closing(c)) {
         return;
     }
-    c->started = true;
+    c->stage = CONNECTION_HANDSHAKE;
     c->opened_ms = c->loop->now_ms;
     if (context != NULL) {
         (void)uv_tcp_nodelay(&c->tcp, 1);
@@ -553,7 +555,7 @@ void connection_dial(struct connection *c, const struct sockaddr *address,
 
 static void tick(struct connection *c, uint64_t now_ms, uint64_t wall_ms)
 {
-    if (c->closing) {
+    if (connection_closing(c)) {
         return;
     }
     c->silence_ms += c->paused ? 0 : LOOP_TICK_MS;
@@ -561,7 +563,7 @@ static void tick(struct connection *c, uint64_t now_ms, uint64_t wall_ms)
         const struct tls_identity *whose = tls_peer(c->tls);
         connection_close(c, STATUS_TLS, "the certificate of %s %s has expired",
                          tls_identity_kind_name(whose->kind), whose->name);
-    } else if (!c->established && now_ms - c->opened_ms > HANDSHAKE_MS_MAX) {
+    } else if (c->stage != CONNECTION_ESTABLISHED && now_ms - c->opened_ms > HANDSHAKE_MS_MAX) {
         connection_close(c, STATUS_TIMEOUT, "no handshake within %u ms", HANDSHAKE_MS_MAX);
     } else if (c->partial_since_ms != 0 && now_ms - c->partial_since_ms > FRAME_MS_MAX) {
         connection_close(c, STATUS_TIMEOUT, "a frame did not end within %u ms", FRAME_MS_MAX);

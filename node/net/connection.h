@@ -39,6 +39,21 @@ struct connection_ops {
     void (*closed)(struct connection *c, enum status why, const char *text);
 };
 
+/* How far a connection has come. The stage only rises, and closed() can still read it. */
+enum connection_stage {
+    CONNECTION_NEW,        /* not connected yet */
+    CONNECTION_HANDSHAKE,  /* after connection_start() */
+    CONNECTION_READY,      /* frames flow; the other side has not greeted, and may be refused */
+    CONNECTION_ESTABLISHED /* after connection_set_established() */
+};
+
+/* A connection can end in any stage. */
+enum connection_end {
+    CONNECTION_OPEN,
+    CONNECTION_FINISHING, /* it takes no more frames, and closes when the queued ones have left */
+    CONNECTION_CLOSING    /* closed() follows */
+};
+
 struct connection {
     union {
         uv_handle_t handle;
@@ -62,14 +77,17 @@ struct connection {
     /* Its handshake goes on only in a turn of the loop that has had fewer steps of handshakes, for
      * each may cost a millisecond. 0: in any turn. */
     unsigned handshake_steps_max;
-    bool
-        takes_turns; /* with others, when all that they send does not fit into a turn of the loop */
-    uint64_t round;  /* the last in which it was read */
+    bool takes_turns;       /* with others, when one turn of the loop cannot read them all */
+    uint64_t round;         /* the last in which it was read */
     struct list link;       /* loop->connections */
     struct list dirty_link; /* loop->dirty */
     uint64_t opened_ms, partial_since_ms, write_since_ms;
     uint32_t silence_ms, silence_ms_max; /* while this process ran; max 0: any */
-    bool started, is_ready, established, writing, paused, closing, close_when_flushed, in_frames;
+    enum connection_stage stage;
+    enum connection_end end;
+    bool writing;   /* libuv has `flight` */
+    bool paused;    /* nothing is read */
+    bool in_frames; /* a call of frame() is on the stack */
     enum status why;
     char text[CONNECTION_TEXT_MAX];
     char address[64]; /* of the other side, for log lines */
@@ -103,6 +121,10 @@ void connection_close(struct connection *c, enum status why, const char *format,
     __attribute__((format(printf, 3, 4)));
 /* Closes once everything queued has left; the first why and text are what closed() gets. */
 void connection_finish(struct connection *c, enum status why, const char *text);
+static inline bool connection_closing(const struct connection *c)
+{
+    return c->end == CONNECTION_CLOSING;
+}
 /* Marks hello done: the handshake deadline no longer counts. From now on the other side may be
  * silent for silence_ms_max; 0: for as long as its kernel answers. */
 void connection_set_established(struct connection *c, uint32_t silence_ms_max);

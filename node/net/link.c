@@ -232,7 +232,7 @@ static enum link_answer answer_of_end(const struct link_channel *ch, enum status
     if (why != STATUS_TIMEOUT) {
         return ANSWER_REFUSED;
     }
-    return ch->connection.started ? ANSWER_NONE : ANSWER_TIMEOUT;
+    return ch->connection.stage != CONNECTION_NEW ? ANSWER_NONE : ANSWER_TIMEOUT;
 }
 
 /* The channel has no connection any more, or got none. */
@@ -288,7 +288,7 @@ static void on_closed(struct connection *c, enum status why, const char *text)
         ended(ch, why, text);
     } else {
         /* The first address is the one where its process listened. The others prove nothing. */
-        if (!c->started && ch->tried == 1) {
+        if (c->stage == CONNECTION_NEW && ch->tried == 1) {
             l->refused = why == STATUS_UNREACHABLE;
             judge(l, false);
         }

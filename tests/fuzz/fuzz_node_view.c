@@ -136,7 +136,7 @@ static void ask(unsigned how)
     f.payload = (struct bytes){payload, mq__admin__pack(&a, payload)};
     must(client_session_frame(s, &f) == OK);
     if (s->connection.out.size == 0) { /* an answer that is too big for a frame */
-        must(s->connection.closing);
+        must(connection_closing(&s->connection));
     } else {
         must(stand_sent(&s->connection, &at, &f) && at == s->connection.out.size);
         Mq__AdminResult *r = mq__admin_result__unpack(NULL, f.payload.size, f.payload.data);

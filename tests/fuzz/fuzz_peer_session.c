@@ -55,7 +55,7 @@ static void serve(unsigned who, const uint8_t *at, const uint8_t *end)
     struct session *feed = stand_session_open(1, SESSION_CLIENT, STAND_HOST);
     struct session *s = stand_session_open(0, SESSION_PEER, who);
     list_push_back(&stand.node.service.subscribers, &feed->subscriber_link);
-    while (end - at >= 3 && !s->connection.closing) {
+    while (end - at >= 3 && !connection_closing(&s->connection)) {
         size_t size = (size_t)at[1] | (size_t)at[2] << 8;
         struct frame f = {.kind = (enum frame_kind)at[0]};
         uint32_t header_max, payload_max;
@@ -71,7 +71,7 @@ static void serve(unsigned who, const uint8_t *at, const uint8_t *end)
         if (peer_session_frame(s, &f) != OK) {
             connection_close(&s->connection, STATUS_MALFORMED, "refused");
         }
-        must(greeted || s->greeted == !s->connection.closing);
+        must(greeted || s->greeted == !connection_closing(&s->connection));
     }
     if (s->greeted) {
         struct greeting g = {.node = s->peer, .channel = s->channel};

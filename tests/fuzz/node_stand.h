@@ -76,7 +76,7 @@ static const struct connection_ops stand_ops = {.closed = stand_on_closed};
 static void stand_connection_open(struct connection *c)
 {
     must(connection_init_tcp(c, &stand.node.loop, &stand_ops, STAND_OUT) == OK);
-    c->is_ready = true;
+    c->stage = CONNECTION_READY;
 }
 
 /* As the listener makes one once TLS is ready. */

@@ -74,10 +74,10 @@ static void a_side_that_says_nothing_for_its_time_is_closed(void)
     CHECK_OK(frame_encode(&b, FRAME_PING, (struct bytes){NULL, 0}, (struct bytes){NULL, 0}));
     open_both();
     tick(1000 / LOOP_TICK_MS);
-    CHECK(!connection.closing);
+    CHECK(!connection_closing(&connection));
     CHECK_EQ(write(other, b.data, b.size), b.size);
     tick(1000 / LOOP_TICK_MS);
-    CHECK(!connection.closing);
+    CHECK(!connection_closing(&connection));
     tick(2);
     CHECK_EQ(ended, STATUS_TIMEOUT);
     close_both();
@@ -89,22 +89,22 @@ static void a_pause_of_our_own_is_no_silence_of_the_other_side(void)
     open_both();
     loop.now_ms += 60000;
     tick(10);
-    CHECK(!connection.closing);
+    CHECK(!connection_closing(&connection));
     close_both();
 }
 
 static void a_handshake_waits_for_a_turn_that_has_time_for_it(void)
 {
     open_both();
-    connection.is_ready = false;
+    connection.stage = CONNECTION_HANDSHAKE;
     connection.handshake_steps_max = 2;
     loop.handshake_steps = 2;
     CHECK_EQ(write(other, "x", 1), 1);
     tick(3);
-    CHECK(!connection.is_ready);
+    CHECK_EQ(connection.stage, CONNECTION_HANDSHAKE);
     loop.handshake_steps = 1;
     tick(1);
-    CHECK(connection.is_ready);
+    CHECK(connection.stage >= CONNECTION_READY);
     CHECK_EQ(loop.handshake_steps, 2);
     close_both();
 }
@@ -162,7 +162,7 @@ static void a_long_frame_is_taken_only_after_the_greeting(void)
     for (int greeted = 0; greeted < 2; greeted++) {
         open_both();
         tick(1);
-        connection.established = greeted == 1;
+        connection.stage = greeted == 1 ? CONNECTION_ESTABLISHED : CONNECTION_READY;
         CHECK_EQ(write(other, head, sizeof(head)), (ssize_t)sizeof(head));
         tick(3);
         CHECK_EQ(ended, greeted == 1 ? OK : STATUS_TOO_BIG);

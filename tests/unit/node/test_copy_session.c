@@ -23,7 +23,7 @@ static void a_refusal_is_told_and_the_connection_ends(void)
     Mq__CopyHead *head = mq__copy_head__unpack(NULL, answer.header.size, answer.header.data);
     CHECK(head != NULL);
     CHECK_EQ(head->status, STATUS_NO_SHARD); /* it has not been started here yet */
-    CHECK(s->connection.close_when_flushed);
+    CHECK_EQ(s->connection.end, CONNECTION_FINISHING);
     mq__copy_head__free_unpacked(head, NULL);
     stand_session_close(s);
 }

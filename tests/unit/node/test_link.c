@@ -189,9 +189,9 @@ static void a_node_that_stood_still_keeps_its_links(void)
     pass(&now_ms, 1000);
     now_ms += 60000;
     pass(&now_ms, PONG_MS_MAX - 1000);
-    CHECK(!control->closing);
+    CHECK(!connection_closing(control));
     pass(&now_ms, 2000); /* now the other is silent */
-    CHECK(control->closing);
+    CHECK(connection_closing(control));
     close_link();
     CHECK(loop_deinit(&node.loop));
 }

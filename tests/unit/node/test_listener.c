@@ -44,8 +44,9 @@ static void requests_that_do_not_end_count_against_whoever_has_the_most(void)
     come(&sessions[2], 1, 30000);
     CHECK_EQ(listener_limit_held(&listener, 120000), 120000);
     CHECK_EQ(listener_limit_held(&listener, 119999), 80000);
-    CHECK(sessions[0].connection.closing);
-    CHECK(!sessions[1].connection.closing && !sessions[2].connection.closing);
+    CHECK(connection_closing(&sessions[0].connection));
+    CHECK(!connection_closing(&sessions[1].connection) &&
+          !connection_closing(&sessions[2].connection));
     CHECK_EQ(listener.turned_away[CROWD_ANSWERS].n, 1);
     for (int i = 0; i < 3; i++) {
         connection_close(&sessions[i].connection, OK, "the test is over");
