@@ -96,9 +96,6 @@ static void read_shard_head(struct cluster_view *v, const Mq__ShardView *from, s
     if (from->name[0] != '\0') {
         copy_text(s->name, sizeof(s->name), from->name);
     }
-    if (from->durability[0] != '\0') {
-        copy_text(s->durability, sizeof(s->durability), from->durability);
-    }
     for (size_t i = 0; s->preference_n == 0 && i < from->n_preference && i < 8; i++) {
         copy_text(s->preference[i], sizeof(s->preference[i]), from->preference[i]);
     }
@@ -171,6 +168,9 @@ static void read_shards(struct cluster_view *v, Mq__ShardView **shards, size_t n
         struct view_shard *s = shard_of(v, shards[i]);
         if (s != NULL && heads) {
             read_shard_head(v, shards[i], s);
+        }
+        if (s != NULL && speaker < 0) { /* a follower does not know */
+            s->cross_site = shards[i]->durability_state == DURABILITY_CROSS_SITE;
         }
         for (size_t j = 0; s != NULL && !heads && j < shards[i]->n_replicas; j++) {
             read_replica(v, s, shards[i]->replicas[j], speaker);

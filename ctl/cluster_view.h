@@ -46,8 +46,9 @@ struct view_holding { /* of the mail stores of one site */
 
 struct view_shard {
     shard_id shard;
-    char name[NAME_MAX_BYTES + 1], durability[16];
-    int leader; /* place in nodes[]; -1 = unknown */
+    char name[NAME_MAX_BYTES + 1];
+    bool cross_site; /* two sites have every acknowledged write */
+    int leader;      /* place in nodes[]; -1 = unknown */
     uint64_t term, epoch;
     uint64_t writes_total, reads_total, write_p99_us; /* of the leader */
     uint64_t led_ms;                                  /* 0 = not known */

@@ -179,15 +179,15 @@ static json_t *shard_json(const struct cluster_view *v, const struct view_shard 
     for (unsigned i = 0; i < shard->replicas_n; i++) {
         json_array_append_new(replicas, replica_json(v, &shard->replicas[i]));
     }
-    return json_pack(
-        "{s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:i, s:i, s:o}", "shard", (int)shard->shard,
-        "name", json_text(shard->name), "leader",
-        led ? json_text(v->nodes[shard->leader].name) : json_null(), "site",
-        led ? json_text(v->nodes[shard->leader].site) : json_null(), "term",
-        json_u64_or_null(led, shard->term), "epoch",
-        json_u64_or_null(shard->epoch != 0, shard->epoch), "preference", preference, "durability",
-        led && shard->durability[0] != '\0' ? json_text(shard->durability) : json_null(), "voters",
-        (int)shard->voters, "voters_up", (int)shard->voters_up, "replicas", replicas);
+    return json_pack("{s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:i, s:i, s:o}", "shard",
+                     (int)shard->shard, "name", json_text(shard->name), "leader",
+                     led ? json_text(v->nodes[shard->leader].name) : json_null(), "site",
+                     led ? json_text(v->nodes[shard->leader].site) : json_null(), "term",
+                     json_u64_or_null(led, shard->term), "epoch",
+                     json_u64_or_null(shard->epoch != 0, shard->epoch), "preference", preference,
+                     "durability",
+                     led ? json_text(words_durability(shard->cross_site)) : json_null(), "voters",
+                     (int)shard->voters, "voters_up", (int)shard->voters_up, "replicas", replicas);
 }
 
 static void shard_row(const struct cluster_view *v, const struct view_shard *shard,
@@ -214,7 +214,7 @@ static void shard_row(const struct cluster_view *v, const struct view_shard *sha
                 leader != NULL ? leader->commit_index : 0);
     screen_cell(s, "%u/%u", shard->voters_up, shard->voters);
     screen_cell(s, "%s", preference);
-    screen_cell(s, "%s", led && shard->durability[0] != '\0' ? shard->durability : "?");
+    screen_cell(s, "%s", led ? words_durability(shard->cross_site) : "?");
 }
 
 enum exit_code run_shards(struct ctl *c)
@@ -307,8 +307,7 @@ enum exit_code run_lag(struct ctl *c)
         for (unsigned j = 0; j < nodes_shown; j++) {
             lag_cell(v, shard, j, &shown.s);
         }
-        screen_cell(&shown.s, "%s",
-                    shard->leader >= 0 && shard->durability[0] != '\0' ? shard->durability : "?");
+        screen_cell(&shown.s, "%s", shard->leader >= 0 ? words_durability(shard->cross_site) : "?");
         if (c->arguments.options.eta) {
             lag_eta_format(v, shard, eta, sizeof(eta));
             screen_cell(&shown.s, "%s", eta);

@@ -23,7 +23,6 @@
 #include "node/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
-#include "proto/words.h"
 
 #define QUORUM_MS_MAX 2000u
 
@@ -171,8 +170,7 @@ static void add_shard(struct build *b, const Mq__FoundingShard *record,
     }
     row->view.n_preference = record->n_preference;
     row->view.preference = record->preference;
-    row->view.durability =
-        (char *)(uintptr_t)words_durability(seen->durability == DURABILITY_CROSS_SITE);
+    row->view.durability_state = seen->durability;
     row->view.age_ms = age;
     row->view.replicas = row->pointers;
     row->view.n_sites = leader != NULL ? leader->n_sites : 0;

@@ -9,7 +9,6 @@
 #include "node/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
-#include "proto/words.h"
 #include "proto/client.h"
 
 #define CONTROL_BYTES_MAX    8192u
@@ -132,7 +131,7 @@ enum status forward_answered(struct service *s, node_id from, const struct frame
                              .epoch = h->epoch,
                              .index = h->index,
                              .term = h->term,
-                             .cross_site = strcmp(h->durability, words_durability(true)) == 0,
+                             .cross_site = h->cross_site,
                              .age_ms = h->age_ms};
         request_finish(r, &a);
     }

@@ -15,7 +15,6 @@
 #include "node/request/audit.h"
 #include "node/request/route.h"
 #include "node/self.h"
-#include "proto/words.h"
 
 /* ---- life ---- */
 
@@ -250,7 +249,7 @@ static void send_answer(struct request *r, const struct response *a)
     h.term = a->term;
     h.age_ms = a->age_ms;
     if (a->outcome == MQ__OUTCOME__OUTCOME_APPLIED && r->header.op == MQ__OP__OP_SUBMIT) {
-        h.durability = (char *)(uintptr_t)words_durability(a->cross_site);
+        h.cross_site = a->cross_site;
     }
     must(mq__response_header__get_packed_size(&h) <= sizeof(packed));
     size_t size = mq__response_header__pack(&h, packed);
