@@ -82,8 +82,6 @@ static void get_row(const struct cluster_setting *row, const Mq__Settings *all, 
 
 enum exit_code run_config_get(struct ctl *c)
 {
-    static const char *const columns[] = {"KEY",     "VALUE", "DEFAULT",
-                                          "CHANGED", "BY",    "WHY OR WHAT"};
     const struct cluster_setting *only = NULL;
     Mq__QueryResult *result;
     struct call_answer a = {0};
@@ -98,9 +96,7 @@ enum exit_code run_config_get(struct ctl *c)
     json_t *rows = json_array();
     screen_init(&s, "config");
     ctl_source(c, &s, &a);
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "KEY", "VALUE", "DEFAULT", "CHANGED", "BY", "WHY OR WHAT", NULL);
     for (size_t i = 0; i < cluster_setting_rows_n; i++) {
         if (only == NULL || only == &cluster_setting_rows[i]) {
             get_row(&cluster_setting_rows[i], result->settings, &s, rows);
@@ -330,7 +326,6 @@ static void diff_node(struct ctl *c, struct fleet_node *n, struct screen *s, jso
 
 enum exit_code run_config_diff(struct ctl *c)
 {
-    static const char *const columns[] = {"KEY", "NODE", "FILE", "DEFAULT", "CLUSTER", "RUNNING"};
     struct fleet *f;
     struct screen s;
     enum exit_code code;
@@ -339,9 +334,7 @@ enum exit_code run_config_diff(struct ctl *c)
     }
     json_t *rows = json_array();
     screen_init(&s, "config_diff");
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "KEY", "NODE", "FILE", "DEFAULT", "CLUSTER", "RUNNING", NULL);
     for (unsigned i = 0; i < f->n; i++) {
         diff_node(c, &f->nodes[i], &s, rows);
     }

@@ -56,12 +56,9 @@ static void show_mend(void *arg, const Mq__Home *h, const Mq__FoundingShard *sha
 
 static void show(const struct cluster_view *v, const struct store_sums *sums, struct screen *s)
 {
-    static const char *const columns[] = {
-        "STORE", "COPIES TO", "DONE", "MESSAGES LEFT", "SIZE", "USERS", "BEHIND", "RATE", "ETA"};
     size_t mends = json_array_size(json_object_get(s->data, "mends"));
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(s, columns[i]);
-    }
+    screen_columns(s, "STORE", "COPIES TO", "DONE", "MESSAGES LEFT", "SIZE", "USERS", "BEHIND",
+                   "RATE", "ETA", NULL);
     s->verdict = true;
     s->severity = rpo_judge(v, s, s->summary, sizeof(s->summary));
     for (unsigned i = 0; i < v->feeds_n; i++) {

@@ -66,9 +66,7 @@ static void show_candidates(const struct cluster_view *v, const struct view_shar
     json_t *candidates = json_array();
     size_t conditions = e->n_candidates > 0 ? e->candidates[0]->n_predicates : 0;
     conditions = conditions < SCREEN_COLUMNS_MAX - 4 ? conditions : SCREEN_COLUMNS_MAX - 4;
-    screen_column(s, "NODE");
-    screen_column(s, "SITE");
-    screen_column(s, "MAY LEAD");
+    screen_columns(s, "NODE", "SITE", "MAY LEAD", NULL);
     for (size_t i = 0; i < conditions; i++) {
         screen_column(s, e->candidates[0]->predicates[i]->name);
     }

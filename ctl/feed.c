@@ -93,9 +93,6 @@ static enum exit_code close_feeds(struct ctl *c, struct feeds_shown *shown, enum
 
 enum exit_code run_feed_list(struct ctl *c)
 {
-    static const char *const columns[] = {"HOST",  "SITE",    "STORE",   "NODE",
-                                          "HEARD", "USERS",   "PENDING", "MAILBOXES",
-                                          "SWEPT", "WAITING", "TROUBLES"};
     struct feeds_shown shown;
     enum exit_code code;
     enum severity severity = SEVERITY_OK;
@@ -105,9 +102,8 @@ enum exit_code run_feed_list(struct ctl *c)
         return code;
     }
     json_t *rows = json_array();
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&shown.s, columns[i]);
-    }
+    screen_columns(&shown.s, "HOST", "SITE", "STORE", "NODE", "HEARD", "USERS", "PENDING",
+                   "MAILBOXES", "SWEPT", "WAITING", "TROUBLES", NULL);
     for (unsigned i = 0; i < shown.v->feeds_n; i++) {
         const struct feed_view *f = &shown.v->feeds[i];
         enum severity its = feed_view_judge(f, now_ms, FEED_MESSAGES_MAX, &shown.s);

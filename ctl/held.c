@@ -137,8 +137,6 @@ static enum status walk(struct held *h, enum exit_code *out_code)
 
 enum exit_code run_held_list(struct ctl *c)
 {
-    static const char *const columns[] = {"USER",  "MAILBOX", "MESSAGES", "WHAT",
-                                          "SINCE", "STORE",   "SHARD"};
     struct screen s;
     enum exit_code code = EXIT_HEALTHY;
     struct held h = {.c = c, .s = &s, .rows = json_array()};
@@ -146,9 +144,7 @@ enum exit_code run_held_list(struct ctl *c)
     h.store = c->arguments.options.store;
     screen_init(&s, "held");
     json_object_set_new(s.data, "held", h.rows);
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "USER", "MAILBOX", "MESSAGES", "WHAT", "SINCE", "STORE", "SHARD", NULL);
     if (walk(&h, &code) != OK) {
         free(h.of);
         screen_deinit(&s);

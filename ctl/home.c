@@ -123,8 +123,6 @@ static void fill(struct screen *s, const struct subject *u)
 
 enum exit_code run_home_show(struct ctl *c)
 {
-    static const char *const columns[] = {"STORE", "MAILBOXES", "MESSAGES",
-                                          "LACKS", "BEHIND",    "DIFFER"};
     struct subject u;
     struct call_answer a = {0};
     struct screen s;
@@ -134,9 +132,7 @@ enum exit_code run_home_show(struct ctl *c)
     }
     screen_init(&s, "home");
     ctl_source(c, &s, &a);
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "STORE", "MAILBOXES", "MESSAGES", "LACKS", "BEHIND", "DIFFER", NULL);
     json_t *rows = json_array();
     for (unsigned i = 0; i < u.stores; i++) {
         show_share(&s, &u, &u.of[i], clock_wall_ms(&clock_system), rows);
@@ -218,14 +214,11 @@ enum status homes_each(struct ctl *c, const char *store, struct call_answer *a, 
 
 enum exit_code run_home_list(struct ctl *c)
 {
-    static const char *const columns[] = {"USER", "HOME", "NEXT", "GENERATION", "SHARD"};
     struct call_answer a = {0};
     struct home_rows r = {.rows = json_array()};
     enum exit_code code;
     screen_init(&r.s, "homes");
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&r.s, columns[i]);
-    }
+    screen_columns(&r.s, "USER", "HOME", "NEXT", "GENERATION", "SHARD", NULL);
     json_object_set_new(r.s.data, "homes", r.rows);
     if (homes_each(c, c->arguments.options.store, &a, show_home, &r, &code) != OK) {
         screen_deinit(&r.s);

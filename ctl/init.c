@@ -425,10 +425,7 @@ static void show(const struct founding_run *r, struct screen *s)
     text_format(s->summary, sizeof(s->summary),
                 "founded %s (%s): %u nodes, %u shards and the directory, in %s", t->cluster_name,
                 s->cluster_id, t->nodes_n, t->shards_n - 1, r->dir);
-    screen_column(s, "NODE");
-    screen_column(s, "SITE");
-    screen_column(s, "ROLE");
-    screen_column(s, "ADDRESS");
+    screen_columns(s, "NODE", "SITE", "ROLE", "ADDRESS", NULL);
     json_t *nodes = json_array();
     for (unsigned i = 0; i < t->nodes_n; i++) {
         const struct topology_node *n = &t->nodes[i];

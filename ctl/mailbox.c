@@ -49,8 +49,6 @@ static void list_row(const Mq__Mailbox *m, struct screen *s, json_t *rows)
 
 enum exit_code run_mailbox_list(struct ctl *c)
 {
-    static const char *const columns[] = {"MAILBOX",     "MESSAGES", "MISSING", "UNSEEN", "SIZE",
-                                          "UIDVALIDITY", "UIDNEXT",  "MODSEQ",  "CHANGE", "GUID"};
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
     struct call_answer a = {0};
@@ -63,9 +61,9 @@ enum exit_code run_mailbox_list(struct ctl *c)
     query.body_case = MQ__QUERY__BODY_MAILBOXES;
     query.mailboxes = &body;
     screen_init(&s, "mailboxes");
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        (strcmp(columns[i], "GUID") == 0 ? screen_column_wide : screen_column)(&s, columns[i]);
-    }
+    screen_columns(&s, "MAILBOX", "MESSAGES", "MISSING", "UNSEEN", "SIZE", "UIDVALIDITY", "UIDNEXT",
+                   "MODSEQ", "CHANGE", NULL);
+    screen_column_wide(&s, "GUID");
     json_t *rows = json_array();
     json_object_set_new(s.data, "user", json_text(body.user));
     json_object_set_new(s.data, "mailboxes", rows);
@@ -133,7 +131,6 @@ static void message_row(const Mq__MessageRow *row, struct screen *s, json_t *row
 static enum status show_messages(struct ctl *c, const Mq__Mailbox *m, struct screen *s,
                                  enum exit_code *out_code)
 {
-    static const char *const columns[] = {"UID", "MODSEQ", "SIZE", "FLAGS", "STORES", "GUID"};
     Mq__Query query = MQ__QUERY__INIT;
     Mq__QueryMessages body = MQ__QUERY_MESSAGES__INIT;
     struct call_answer a = {0};
@@ -141,9 +138,8 @@ static enum status show_messages(struct ctl *c, const Mq__Mailbox *m, struct scr
     uint64_t left = limit_of(c);
     json_t *rows = json_array();
     json_object_set_new(s->data, "messages", rows);
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        (strcmp(columns[i], "GUID") == 0 ? screen_column_wide : screen_column)(s, columns[i]);
-    }
+    screen_columns(s, "UID", "MODSEQ", "SIZE", "FLAGS", "STORES", NULL);
+    screen_column_wide(s, "GUID");
     body.user = m->user;
     body.mailbox = m->guid;
     query.body_case = MQ__QUERY__BODY_MESSAGES;
@@ -289,7 +285,6 @@ static enum status show_changes(struct ctl *c, const Mq__Mailbox *m, uint64_t si
 
 enum exit_code run_mailbox_changes(struct ctl *c)
 {
-    static const char *const columns[] = {"CHANGE", "UID", "WHAT", "FLAGS"};
     Mq__QueryResult *result;
     struct call_answer a = {0};
     struct screen s;
@@ -299,9 +294,7 @@ enum exit_code run_mailbox_changes(struct ctl *c)
     }
     screen_init(&s, "mailbox_changes");
     ctl_source(c, &s, &a);
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "CHANGE", "UID", "WHAT", "FLAGS", NULL);
     const Mq__Mailbox *m = result->mailboxes[0];
     uint64_t since;
     json_object_set_new(s.data, "mailbox", mailbox_json(m));

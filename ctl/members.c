@@ -8,16 +8,6 @@
 #include "ctl/rpo.h"
 #include "ctl/status.h"
 
-static void columns(struct screen *s, const char *const *names, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        screen_column(s, names[i]);
-    }
-}
-#define COLUMNS(s, ...)                            \
-    columns(s, (const char *const[]){__VA_ARGS__}, \
-            sizeof((const char *const[]){__VA_ARGS__}) / sizeof(char *))
-
 struct shown {
     struct cluster_view *v;
     struct call_answer a;
@@ -137,8 +127,8 @@ enum exit_code run_members(struct ctl *c)
         return code;
     }
     json_t *members = json_array();
-    COLUMNS(&shown.s, "NODE", "SITE", "ROLE", "VOTE", "SEEN", "VERSION", "LEVEL", "LEADS",
-            "DISK FREE", "FSYNC", "CERT", "STATE");
+    screen_columns(&shown.s, "NODE", "SITE", "ROLE", "VOTE", "SEEN", "VERSION", "LEVEL", "LEADS",
+                   "DISK FREE", "FSYNC", "CERT", "STATE", NULL);
     for (unsigned i = 0; i < shown.v->nodes_n; i++) {
         member_row(shown.v, i, &shown.s, members);
     }
@@ -225,8 +215,8 @@ enum exit_code run_shards(struct ctl *c)
         return code;
     }
     json_t *shards = json_array();
-    COLUMNS(&shown.s, "SHARD", "NAME", "LEADER", "SITE", "TERM", "COMMIT", "VOTERS UP",
-            "PREFERENCE", "DURABILITY");
+    screen_columns(&shown.s, "SHARD", "NAME", "LEADER", "SITE", "TERM", "COMMIT", "VOTERS UP",
+                   "PREFERENCE", "DURABILITY", NULL);
     for (unsigned i = 0; i < shown.v->shards_n; i++) {
         shard_row(shown.v, &shown.v->shards[i], &shown.s);
         json_array_append_new(shards, shard_json(shown.v, &shown.v->shards[i]));
@@ -275,7 +265,7 @@ static void lag_columns(struct ctl *c, const struct cluster_view *v, unsigned no
 {
     char span[SPAN_TEXT_SIZE], name[NAME_MAX_BYTES];
     uint64_t max_ms = c->arguments.options.max_ms;
-    COLUMNS(s, "SHARD", "LEADER");
+    screen_columns(s, "SHARD", "LEADER", NULL);
     for (unsigned i = 0; i < nodes; i++) {
         screen_column(s, v->nodes[i].name);
     }

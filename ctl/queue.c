@@ -87,9 +87,6 @@ static enum status queue_row(void *arg, const Mq__Queue *q, struct call_answer *
 
 static enum exit_code list_queues(struct ctl *c)
 {
-    static const char *const columns[] = {"HOST", "INSTANCE", "SITE",        "SHARD",
-                                          "OPEN", "SIZE",     "ACTIVE",      "DEFERRED",
-                                          "HOLD", "CLOSED",   "UNEXPLAINED", "SWEPT"};
     const Mq__Founding *f;
     struct call_answer a = {0};
     struct queue_listing l = {0};
@@ -100,9 +97,10 @@ static enum exit_code list_queues(struct ctl *c)
         return code;
     }
     screen_init(&s, "queues");
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        (i == 2 ? screen_column_wide : screen_column)(&s, columns[i]);
-    }
+    screen_columns(&s, "HOST", "INSTANCE", NULL);
+    screen_column_wide(&s, "SITE");
+    screen_columns(&s, "SHARD", "OPEN", "SIZE", "ACTIVE", "DEFERRED", "HOLD", "CLOSED",
+                   "UNEXPLAINED", "SWEPT", NULL);
     l.s = &s;
     l.rows = json_array();
     json_object_set_new(s.data, "queues", l.rows);
@@ -222,8 +220,6 @@ static void item_row(void *arg, const Mq__QueueRow *row)
 
 enum exit_code run_queue_list(struct ctl *c)
 {
-    static const char *const columns[] = {"ID",   "INSTANCE", "STATE",      "AGE",
-                                          "SIZE", "SENDER",   "RECIPIENTS", "LAST REPLY"};
     const struct options *o = &c->arguments.options;
     Mq__QueryQueueItems body = MQ__QUERY_QUEUE_ITEMS__INIT;
     struct call_answer a = {0};
@@ -244,9 +240,9 @@ enum exit_code run_queue_list(struct ctl *c)
     body.recipient = (char *)(o->recipient != NULL ? o->recipient : "");
     body.closed = o->closed;
     screen_init(&s, "queue_items");
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        (i == 1 ? screen_column_wide : screen_column)(&s, columns[i]);
-    }
+    screen_column(&s, "ID");
+    screen_column_wide(&s, "INSTANCE");
+    screen_columns(&s, "STATE", "AGE", "SIZE", "SENDER", "RECIPIENTS", "LAST REPLY", NULL);
     struct item_listing l = {.s = &s, .rows = json_array()};
     json_object_set_new(s.data, "host", json_text(c->arguments.args[0]));
     json_object_set_new(s.data, "items", l.rows);
@@ -299,7 +295,6 @@ static void show_item(void *arg, const Mq__QueueRow *row)
 
 enum exit_code run_queue_show(struct ctl *c)
 {
-    static const char *const columns[] = {"ID", "RECIPIENT", "OUTCOME", "LAST REPLY"};
     Mq__QueryQueueItems body = MQ__QUERY_QUEUE_ITEMS__INIT;
     struct call_answer a = {0};
     struct screen s;
@@ -314,9 +309,7 @@ enum exit_code run_queue_show(struct ctl *c)
     body.id = (char *)id;
     body.closed = true;
     screen_init(&s, "queue_item");
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "ID", "RECIPIENT", "OUTCOME", "LAST REPLY", NULL);
     struct item_listing l = {.s = &s, .rows = json_array()};
     json_object_set_new(s.data, "items", l.rows);
     if (queue_items_read(c, 0, &body, UINT64_MAX, &a, show_item, &l, &code) != OK) {

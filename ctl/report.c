@@ -412,8 +412,6 @@ static enum status gather(struct report *r, struct store_sums *sums, struct call
 
 enum exit_code run_report_lost_site(struct ctl *c)
 {
-    static const char *const columns[] = {"WHAT", "USER", "MAILBOX", "UID",
-                                          "DATE", "SIZE", "GUID",    "SHARD"};
     const struct options *o = &c->arguments.options;
     struct screen s;
     struct store_sums sums = {0};
@@ -431,9 +429,7 @@ enum exit_code run_report_lost_site(struct ctl *c)
     r.json_queue_windows = json_array();
     json_object_set_new(s.data, "users", r.json_users);
     json_object_set_new(s.data, "mailboxes", r.json_boxes);
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "WHAT", "USER", "MAILBOX", "UID", "DATE", "SIZE", "GUID", "SHARD", NULL);
     enum status status = gather(&r, &sums, &a, &code);
     if (status == OK) {
         ctl_source(c, &s, &a);

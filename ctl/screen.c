@@ -88,6 +88,16 @@ void screen_column(struct screen *s, const char *name)
     column_add(s, name, false);
 }
 
+void screen_columns(struct screen *s, ...)
+{
+    va_list names;
+    va_start(names, s);
+    for (const char *name; (name = va_arg(names, const char *)) != NULL;) {
+        column_add(s, name, false);
+    }
+    va_end(names);
+}
+
 void screen_column_wide(struct screen *s, const char *name)
 {
     column_add(s, name, true);

@@ -53,6 +53,8 @@ void screen_deinit(struct screen *s); /* may be repeated */
 void screen_line(struct screen *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void screen_note(struct screen *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void screen_column(struct screen *s, const char *name); /* copied */
+/* Several at once; NULL ends the list. */
+void screen_columns(struct screen *s, ...) __attribute__((sentinel));
 /* One that is shown with -o wide only; its cells are filled in all the same. */
 void screen_column_wide(struct screen *s, const char *name);
 /* Cells fill rows from left to right. */

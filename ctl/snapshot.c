@@ -17,13 +17,9 @@
 
 #define AGAIN_MS 250 /* until a checkpoint that is new enough may be there */
 
-static const char *const columns[] = {"SHARD", "EPOCH", "INDEX", "TERM", "SIZE", "FROM", "DIGEST"};
-
 static void table(struct screen *s)
 {
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(s, columns[i]);
-    }
+    screen_columns(s, "SHARD", "EPOCH", "INDEX", "TERM", "SIZE", "FROM", "DIGEST", NULL);
 }
 
 static void row(struct screen *s, json_t *rows, const Mq__SnapshotShard *m)

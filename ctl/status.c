@@ -339,11 +339,8 @@ static void next_show(struct screen *s)
 
 static void show_sites(const struct cluster_view *v, struct screen *s)
 {
-    static const char *const columns[] = {"SITE", "NODES", "LEADS", "DISK FREE", "WORST LAG"};
     json_t *sites = json_array();
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(s, columns[i]);
-    }
+    screen_columns(s, "SITE", "NODES", "LEADS", "DISK FREE", "WORST LAG", NULL);
     for (unsigned i = 0; i < v->nodes_n; i++) {
         bool seen = false;
         for (unsigned j = 0; j < i; j++) {

@@ -133,8 +133,6 @@ json_t *store_sum_json(const struct store_sum *s, uint64_t now_ms)
 
 enum exit_code run_store_list(struct ctl *c)
 {
-    static const char *const columns[] = {"STORE",    "SITE", "SHARD",     "BEHIND", "MAILBOXES",
-                                          "MESSAGES", "SIZE", "ONLY HERE", "MISSING"};
     struct store_sums sums;
     struct call_answer a = {0};
     struct screen s;
@@ -148,9 +146,8 @@ enum exit_code run_store_list(struct ctl *c)
     screen_init(&s, "stores");
     ctl_source(c, &s, &a);
     json_t *rows = json_array();
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "STORE", "SITE", "SHARD", "BEHIND", "MAILBOXES", "MESSAGES", "SIZE",
+                   "ONLY HERE", "MISSING", NULL);
     for (unsigned i = 0; i < sums.n; i++) {
         const struct store_sum *x = &sums.of[i];
         screen_cell(&s, "%s", x->store);

@@ -164,8 +164,6 @@ static void fill_head(const struct top *t, struct screen *s)
 
 static enum exit_code fill(const struct top *t, struct screen *s)
 {
-    static const char *const columns[] = {"SHARD", "LEADER", "SITE",      "WRITES/S", "READS/S",
-                                          "P99",   "FSYNC",  "WORST LAG", "VOTERS UP"};
     json_t *rows = json_array();
     screen_init(s, "top");
     status_source(t->now.view, &t->now.answer, s, t->c->arguments.options.local);
@@ -173,9 +171,8 @@ static enum exit_code fill(const struct top *t, struct screen *s)
     while (json_array_size(s->messages) > MESSAGES_SHOWN) {
         json_array_remove(s->messages, json_array_size(s->messages) - 1);
     }
-    for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++) {
-        screen_column(s, columns[i]);
-    }
+    screen_columns(s, "SHARD", "LEADER", "SITE", "WRITES/S", "READS/S", "P99", "FSYNC", "WORST LAG",
+                   "VOTERS UP", NULL);
     for (unsigned i = 0; i < t->now.view->shards_n; i++) {
         shard_row(t, i, s, rows);
     }

@@ -101,8 +101,7 @@ enum exit_code run_user_list(struct ctl *c)
     query.body_case = MQ__QUERY__BODY_USERS;
     query.users = &body;
     screen_init(&s, "users");
-    screen_column(&s, "USER");
-    screen_column(&s, "SHARD");
+    screen_columns(&s, "USER", "SHARD", NULL);
     json_t *rows = json_array();
     json_object_set_new(s.data, "users", rows);
     while (left > 0 && pages_next(&p, &code)) {

@@ -151,19 +151,14 @@ enum exit_code run_verify(struct ctl *c)
     }
     screen_init(&s, "verify");
     ctl_source(c, &s, &a);
-    static const char *const columns[] = {"SHARD", "NODE", "INDEX", "DIGEST"};
-    for (size_t i = 0; i < 4; i++) {
-        screen_column(&s, columns[i]);
-    }
+    screen_columns(&s, "SHARD", "NODE", "INDEX", "DIGEST", NULL);
     if (deep) {
-        screen_column(&s, "CHECKPOINT");
-        screen_column(&s, "PAIRS");
+        screen_columns(&s, "CHECKPOINT", "PAIRS", NULL);
         screen_note(&s,
                     "The copies are compared by DIGEST at INDEX. Each copy has also checked all "
                     "PAIRS of its own newest CHECKPOINT.");
     }
-    screen_column(&s, "VERDICT");
-    screen_column(&s, "");
+    screen_columns(&s, "VERDICT", "", NULL);
     json_t *rows = json_array();
     size_t n = result->verify != NULL ? result->verify->n_rows : 0;
     for (size_t i = 0; i < n; i++) {
