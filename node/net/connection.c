@@ -91,8 +91,8 @@ void connection_close(struct connection *c, enum status why, const char *format,
     va_end(args);
     c->why = why;
     c->end = CONNECTION_CLOSING;
-    if (c->cipher.size > 0 && !c->writing &&
-        c->stage != CONNECTION_NEW) { /* the alert, as far as it goes */
+    /* Send the TLS alert, as far as the socket takes it. */
+    if (c->cipher.size > 0 && !c->writing && c->stage != CONNECTION_NEW) {
         uv_buf_t b = uv_buf_init((char *)c->cipher.data, (unsigned)c->cipher.size);
         (void)uv_try_write(&c->stream, &b, 1);
     }

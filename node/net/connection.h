@@ -50,7 +50,7 @@ enum connection_stage {
 /* A connection can end in any stage. */
 enum connection_end {
     CONNECTION_OPEN,
-    CONNECTION_FINISHING, /* it takes no more frames, and closes when the queued ones have left */
+    CONNECTION_FINISHING, /* no frame is added; it closes when the queued ones have left */
     CONNECTION_CLOSING    /* closed() follows */
 };
 
