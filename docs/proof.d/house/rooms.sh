@@ -1,5 +1,5 @@
 #!/bin/bash
-# the include graph of node/: circles, includes that point up, and who includes node.h
+# the include graph of node/, and how many statements the clean-up of the code has saved
 set -uo pipefail
 export LC_ALL=C
 
@@ -7,6 +7,17 @@ export LC_ALL=C
 graph() {
     grep -rE '^ *# *include "node/' node --include='*.[ch]' |
         sed -E 's/^([^:]*)\.[ch]:.*"(.*)\.h".*/\1 \2/; s/_internal//g' | awk '$1 != $2' | sort -u
+}
+
+# The commits of the clean-up. The commits between these ranges add capabilities, so they do not
+# count. The first range also mends faults, and their statements count against the clean-up.
+CLEAN_UP=(b6acef6..04e6d46 ef1c8e7~..ef1c8e7 a2399db~..a2399db a41cc49~..a41cc49 ee85e81~..ee85e81
+    d15c139..da64022)
+
+# statements COMMIT: the semicolons of the product's C code, outside comments and literals.
+statements() {
+    git archive "$1" base proto storage raft node ctl | tar -xO --wildcards '*.[ch]' |
+        perl -0777 -ne 's{/\*.*?\*/|//[^\n]*|(["\x27])(?:\\.|(?!\1).)*\1}{}gs; print tr/;//'
 }
 
 includes=$(graph)
@@ -26,4 +37,15 @@ found=$(tests/house/includes.sh "$MQ_TMP") && { echo "the planted include is not
 echo "    ${found//$'\n'/$'\n'    }"
 grep -q '^node/data/view.h:.*higher room' <<<"$found" || exit 1
 [[ $broken == *'no violation'* && $(grep -c . <<<"$top") -eq 3 ]] || { echo "node/ has circles, or includes that point up"; exit 1; }
-echo "no circle, no include that points up, 3 files include node.h; a planted include is found"
+
+saved=0
+echo "statements of the product, before and after the commits of the clean-up:"
+for range in "${CLEAN_UP[@]}"; do
+    before=$(statements "${range%..*}") && after=$(statements "${range#*..}") ||
+        { echo "git lacks the commits $range; run this in a full clone"; exit 77; }
+    printf '    %-18s %d %d %+5d\n' "$range" "$before" "$after" $((after - before))
+    saved=$((saved + before - after))
+done
+[[ $saved -gt 0 ]] || { echo "the clean-up has added $((-saved)) statements"; exit 1; }
+echo "no circle, no include that points up, 3 files include node.h; a planted include is found;" \
+    "$saved statements fewer"
