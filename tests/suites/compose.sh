@@ -35,6 +35,13 @@ without_jq() {
     ! PATH=$MQ_TMP/path /bin/bash docker/failover-test leader-killed && grep -q 'apt-get install jq' "$MQ_TMP/out"
 }
 check without_jq_failover_test_says_what_to_install without_jq
+# The images below take finished programs. Those of README.md are compiled from Docker's context.
+context_configures() {
+    mkdir "$MQ_TMP/context" &&
+        tar -c --exclude-from=<(sed 's,^,./,' .dockerignore) . | tar -x -C "$MQ_TMP/context" &&
+        (cd "$MQ_TMP/context" && cmake --preset release)
+}
+check dockerignore_leaves_all_that_cmake_needs context_configures
 
 if ! docker version >/dev/null 2>&1 && [[ ! -S /var/run/docker.sock ]]; then
     skip compose 'there is no Docker here'
