@@ -131,3 +131,11 @@ const char *time_format(uint64_t unix_ms, char text[TIME_TEXT_SIZE])
     sentence_add(&s, "%02u:%02u:%02uZ", seconds / 3600, seconds / 60 % 60, seconds % 60);
     return text;
 }
+
+const char *count_format(uint64_t n, const char *one, const char *many, char text[COUNT_TEXT_SIZE])
+{
+    struct sentence s;
+    sentence_init(&s, text, COUNT_TEXT_SIZE);
+    sentence_add(&s, "%llu %s", (unsigned long long)n, n == 1 ? one : many);
+    return text;
+}

@@ -27,6 +27,10 @@ void sentence_add(struct sentence *s, const char *format, ...)
 const char *span_format(uint64_t ms, char text[SPAN_TEXT_SIZE]);
 /* The span from at_ms to now_ms; "0.00s" if at_ms is later, because two clocks differ. */
 const char *age_format(uint64_t now_ms, uint64_t at_ms, char text[SPAN_TEXT_SIZE]);
+/* "1 message is", "0 messages are". The text of COUNT() lives until the end of its block. */
+#define COUNT_TEXT_SIZE 128
+const char *count_format(uint64_t n, const char *one, const char *many, char text[COUNT_TEXT_SIZE]);
+#define COUNT(n, one, many) count_format(n, one, many, (char[COUNT_TEXT_SIZE]){0})
 /* The time of day, UTC: "03:01:00Z". */
 #define TIME_TEXT_SIZE 16
 const char *time_format(uint64_t unix_ms, char text[TIME_TEXT_SIZE]);

@@ -112,8 +112,8 @@ static enum exit_code check(struct ctl *c, const struct pair *p, struct call_ans
     s.verdict = true;
     s.severity = n > 0 ? SEVERITY_YELLOW : SEVERITY_OK;
     if (n > 0) {
-        snprintf(s.summary, sizeof(s.summary), "stores %s and %s differ: %zu finding%s",
-                 p->of[0].name, p->of[1].name, n, n == 1 ? "" : "s");
+        snprintf(s.summary, sizeof(s.summary), "stores %s and %s differ: %s", p->of[0].name,
+                 p->of[1].name, COUNT(n, "finding", "findings"));
     } else {
         snprintf(s.summary, sizeof(s.summary),
                  "stores %s and %s can have copies of each other's mail", p->of[0].name,
@@ -213,8 +213,9 @@ static enum exit_code pair(struct ctl *c, const struct pair *p, struct call_answ
     }
     screen_init(&s, "copy_pair");
     for (unsigned i = 0; i < 2; i++) {
-        screen_line(&s, "  %s sends %" PRIu64 " messages (%s) to %s", p->of[i].name,
-                    p->sums[i].sole_messages, size_format(p->sums[i].sole_bytes, size), to[i]);
+        screen_line(&s, "  %s sends %s (%s) to %s", p->of[i].name,
+                    COUNT(p->sums[i].sole_messages, "message", "messages"),
+                    size_format(p->sums[i].sole_bytes, size), to[i]);
     }
     copy_check_pair(&p->of[0], &p->of[1], &s);
     return switch_copying(c, p, (const char *[]){to[0], to[1]}, a, &s);
@@ -225,9 +226,9 @@ static enum exit_code off(struct ctl *c, const struct pair *p, struct call_answe
     struct screen s;
     screen_init(&s, "copy_off");
     for (unsigned i = 0; i < 2; i++) {
-        screen_line(
-            &s, "  %s keeps all its %" PRIu64 " messages; %" PRIu64 " of them are at no other site",
-            p->of[i].name, p->sums[i].messages, p->sums[i].sole_messages);
+        screen_line(&s, "  %s keeps all its %" PRIu64 " messages; %s at no other site",
+                    p->of[i].name, p->sums[i].messages,
+                    COUNT(p->sums[i].sole_messages, "of them is", "of them are"));
     }
     screen_line(&s, "  The copies stay as they are, and get old. New mail exists only at its home");
     return switch_copying(c, p, (const char *[]){COPY_OFF, COPY_OFF}, a, &s);

@@ -70,7 +70,7 @@ static void show(const struct cluster_view *v, const struct store_sums *sums, st
         }
     }
     if (mends > MENDS_SHOWN) {
-        screen_note(s, "and for %zu more users", mends - MENDS_SHOWN);
+        screen_note(s, "and for %s", COUNT(mends - MENDS_SHOWN, "more user", "more users"));
     }
 }
 

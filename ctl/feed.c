@@ -114,8 +114,8 @@ enum exit_code run_feed_list(struct ctl *c)
     }
     json_object_set_new(shown.s.data, "feeds", rows);
     if (shown.v->quorum) {
-        snprintf(shown.s.summary, sizeof(shown.s.summary), "%u feeds, %u silent", shown.v->feeds_n,
-                 silent);
+        snprintf(shown.s.summary, sizeof(shown.s.summary), "%s, %u silent",
+                 COUNT(shown.v->feeds_n, "feed", "feeds"), silent);
     }
     if (shown.v->feeds_n == 0) {
         screen_note(&shown.s,
@@ -134,7 +134,8 @@ static void show_feed(const struct feed_view *f, uint64_t now_ms, struct screen 
                 f->stopping           ? ": it was stopped"
                 : feed_view_silent(f) ? ": SILENT"
                                       : "");
-    screen_line(s, "  %" PRIu64 " users with %" PRIu64 " mailboxes", f->users, f->mailboxes);
+    screen_line(s, "  %s with %s", COUNT(f->users, "user", "users"),
+                COUNT(f->mailboxes, "mailbox", "mailboxes"));
     if (f->sweep_end_ms != 0) {
         screen_line(s,
                     "  last complete look at all mailboxes %s ago; it took %s, and there is one "
@@ -145,19 +146,19 @@ static void show_feed(const struct feed_view *f, uint64_t now_ms, struct screen 
         screen_line(s, "  no complete look at all mailboxes yet");
     }
     if (f->users_pending > 0) {
-        screen_line(s,
-                    "  %" PRIu64 " users have changes that are not reported yet, the oldest for %s",
-                    f->users_pending, ago(f->pending_since_ms, now_ms, a));
+        screen_line(s, "  %s changes that are not reported yet, the oldest for %s",
+                    COUNT(f->users_pending, "user has", "users have"),
+                    ago(f->pending_since_ms, now_ms, a));
     } else {
         screen_line(s, "  all changes that it knows are reported");
     }
     if (f->copy_to[0] == '\0') {
         screen_line(s, "  its mail is not copied");
     } else if (f->copy_waiting > 0) {
-        screen_line(s,
-                    "  copies its mail to store %s: %" PRIu64
-                    " users have mail that is not copied yet, the oldest for %s",
-                    f->copy_to, f->copy_waiting, ago(f->copy_since_ms, now_ms, a));
+        screen_line(
+            s, "  copies its mail to store %s: %s mail that is not copied yet, the oldest for %s",
+            f->copy_to, COUNT(f->copy_waiting, "user has", "users have"),
+            ago(f->copy_since_ms, now_ms, a));
     } else {
         screen_line(s, "  copies its mail to store %s: all that it knows is copied", f->copy_to);
     }

@@ -152,11 +152,10 @@ enum exit_code run_held_list(struct ctl *c)
     }
     ctl_source(c, &s, &h.answer);
     snprintf(s.summary, sizeof(s.summary),
-             h.n == 0 ? "no deletion is held"
-                      : "%" PRIu64
-                        " messages in %zu mailboxes of %zu users are missing in their "
-                        "store, and kept in the record",
-             h.messages, h.n, h.users);
+             h.n == 0 ? "no deletion is held" : "%s in %s of %s %s store, and kept in the record",
+             COUNT(h.messages, "message", "messages"), COUNT(h.n, "mailbox", "mailboxes"),
+             COUNT(h.users, "user", "users"),
+             h.messages == 1 ? "is missing in its" : "are missing in their");
     if (h.n > 0) {
         screen_note(&s,
                     "if the mail is still on the disk, mend the mail server: it is reported "
@@ -210,9 +209,8 @@ static enum exit_code carry_out(struct held *h, const char *hash)
     }
     screen_init(&s, "held_released");
     fill(h, &s, hash);
-    snprintf(s.summary, sizeof(s.summary),
-             "the deletion of %" PRIu64 " messages in %zu mailboxes is accepted", h->messages,
-             h->n);
+    snprintf(s.summary, sizeof(s.summary), "the deletion of %s in %s is accepted",
+             COUNT(h->messages, "message", "messages"), COUNT(h->n, "mailbox", "mailboxes"));
     return ctl_finish(h->c, &s, EXIT_HEALTHY);
 }
 
@@ -223,13 +221,14 @@ static void show_users(struct held *h, struct screen *s)
     for (size_t i = 0; i < h->n && shown < PLAN_LINES; i++) {
         messages += h->of[i].messages;
         if (i + 1 == h->n || strcmp(h->of[i].user, h->of[i + 1].user) != 0) {
-            screen_line(s, "  %s: %" PRIu64 " messages", h->of[i].user, messages);
+            screen_line(s, "  %s: %s", h->of[i].user, COUNT(messages, "message", "messages"));
             messages = 0;
             shown++;
         }
     }
     if (h->users > shown) {
-        screen_line(s, "  and %zu more users: clusterctl held list", h->users - shown);
+        screen_line(s, "  and %s: clusterctl held list",
+                    COUNT(h->users - shown, "more user", "more users"));
     }
 }
 
@@ -239,11 +238,10 @@ static enum exit_code show_plan(struct held *h, const char *hash, const char *na
     bool asked = h->c->arguments.options.plan;
     screen_init(&s, "held_release_plan");
     fill(h, &s, hash);
-    text_format(s.summary, sizeof(s.summary),
-                "PLAN %s  %s: %" PRIu64
-                " messages in %zu mailboxes of %zu users go out of the "
-                "record",
-                hash, name, h->messages, h->n, h->users);
+    text_format(s.summary, sizeof(s.summary), "PLAN %s  %s: %s in %s of %s %s out of the record",
+                hash, name, COUNT(h->messages, "message", "messages"),
+                COUNT(h->n, "mailbox", "mailboxes"), COUNT(h->users, "user", "users"),
+                h->messages == 1 ? "goes" : "go");
     show_users(h, &s);
     if (!asked) {
         screen_message(&s, "NOT_CONFIRMED", SEVERITY_YELLOW, name,

@@ -225,6 +225,7 @@ enum exit_code run_home_list(struct ctl *c)
         return code;
     }
     ctl_source(c, &r.s, &a);
-    snprintf(r.s.summary, sizeof(r.s.summary), "%zu users", json_array_size(r.rows));
+    snprintf(r.s.summary, sizeof(r.s.summary), "%s",
+             COUNT(json_array_size(r.rows), "user", "users"));
     return ctl_finish(c, &r.s, EXIT_HEALTHY);
 }

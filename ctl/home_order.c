@@ -72,9 +72,10 @@ static void show_user(struct move *m, const struct share *x, uint64_t lacks)
     const struct subject *u = &m->user;
     screen_line(&m->s,
                 "  %s: home %s. %s lacks %" PRIu64 " of %" PRIu64 " messages and %" PRIu64
-                " of %" PRIu64 " mailboxes, and %" PRIu64 " messages differ",
+                " of %" PRIu64 " mailboxes, and %s",
                 u->user, u->home[0] != '\0' ? u->home : "none", m->to, lacks, u->messages,
-                u->mailboxes - x->mailboxes, u->mailboxes, x->diverged);
+                u->mailboxes - x->mailboxes, u->mailboxes,
+                COUNT(x->diverged, "message differs", "messages differ"));
 }
 
 /* What the new home lacks of this user. */
@@ -156,9 +157,8 @@ static void plan_mend(struct move *m, unsigned i)
         m->hash = hash_bytes(m->hash, &messages, m->mend == MEND_SEED ? sizeof(messages) : 0);
     }
     if (i - m->stay < USERS_SHOWN) {
-        screen_line(&m->s,
-                    "  %s: home %s. The copy in %s has %" PRIu64 " messages%s, and lacks %" PRIu64,
-                    u->user, u->home, copy.store, messages,
+        screen_line(&m->s, "  %s: home %s. The copy in %s has %s%s, and lacks %" PRIu64, u->user,
+                    u->home, copy.store, COUNT(messages, "message", "messages"),
                     m->mend == MEND_RESTORE ? "" : " of its own", lacks);
     }
     json_array_append_new(
@@ -212,13 +212,16 @@ static enum status submit(struct move *m, unsigned i, enum exit_code *out_code)
 }
 
 static const struct {
-    const char *command, *messages, *note;
+    const char *command, *message, *messages, *note;
 } mends[] = {
-    [MEND_REPAIR] = {"repair", "are only in the copy, and go to the home",
+    [MEND_REPAIR] = {"repair", "is only in the copy, and goes to the home",
+                     "are only in the copy, and go to the home",
                      "mail that a user has deleted at home stays deleted"},
-    [MEND_RESTORE] = {"restore", "are in the copy. The home gets back those that it has lost",
+    [MEND_RESTORE] = {"restore", "is in the copy. The home gets it back if it has lost it",
+                      "are in the copy. The home gets back those that it has lost",
                       "new mail at home stays, and deliveries may go on"},
-    [MEND_SEED] = {"seed", "are only in the seed, and are deleted there",
+    [MEND_SEED] = {"seed", "is only in the seed, and is deleted there",
+                   "are only in the seed, and are deleted there",
                    "to bring them home instead: clusterctl copy repair"},
 };
 
@@ -244,9 +247,10 @@ static enum exit_code finish_mend(struct move *m, const char *hash, bool done)
                  mends[m->mend].command);
         return ctl_finish(m->c, &m->s, EXIT_HEALTHY);
     }
-    snprintf(m->s.summary, sizeof(m->s.summary), "%s%s  %" PRIu64 " messages of %u user%s %s",
-             done ? "STARTED" : "PLAN ", done ? "" : hash, m->messages, users,
-             users == 1 ? "" : "s", mends[m->mend].messages);
+    snprintf(m->s.summary, sizeof(m->s.summary), "%s%s  %s of %s %s", done ? "STARTED" : "PLAN ",
+             done ? "" : hash, COUNT(m->messages, "message", "messages"),
+             COUNT(users, "user", "users"),
+             m->messages == 1 ? mends[m->mend].message : mends[m->mend].messages);
     if (done) {
         screen_note(&m->s, "to see what is left: clusterctl copy status");
         return ctl_finish(m->c, &m->s, EXIT_HEALTHY);

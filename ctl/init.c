@@ -422,9 +422,9 @@ static void show(const struct founding_run *r, struct screen *s)
     const struct topology *t = r->t;
     uuid_format(&r->cluster, s->cluster_id);
     snprintf(s->cluster_name, sizeof(s->cluster_name), "%s", t->cluster_name);
-    text_format(s->summary, sizeof(s->summary),
-                "founded %s (%s): %u nodes, %u shards and the directory, in %s", t->cluster_name,
-                s->cluster_id, t->nodes_n, t->shards_n - 1, r->dir);
+    text_format(s->summary, sizeof(s->summary), "founded %s (%s): %s, %s and the directory, in %s",
+                t->cluster_name, s->cluster_id, COUNT(t->nodes_n, "node", "nodes"),
+                COUNT(t->shards_n - 1, "shard", "shards"), r->dir);
     screen_columns(s, "NODE", "SITE", "ROLE", "ADDRESS", NULL);
     json_t *nodes = json_array();
     for (unsigned i = 0; i < t->nodes_n; i++) {

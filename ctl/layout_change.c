@@ -139,8 +139,9 @@ static void open_work(const struct layout_change *l, const struct view_shard *s,
         if (n != NULL && n->joining && !node->up) {
             sentence_add(t, "%s is not heard. Has clusterctl join run there?", node->name);
         } else if (r->pending && shall_vote(n) && node->up) {
-            sentence_add(t, "%s catches up in %s: %s, %llu entries behind", node->name, s->name,
-                         r->own ? r->state : "it starts", (unsigned long long)r->lag_entries);
+            sentence_add(t, "%s catches up in %s: %s, %s behind", node->name, s->name,
+                         r->own ? r->state : "it starts",
+                         COUNT(r->lag_entries, "entry", "entries"));
         } else if (r->pending && !shall_vote(n)) {
             sentence_add(t,
                          r->voter

@@ -78,7 +78,8 @@ enum exit_code run_mailbox_list(struct ctl *c)
         return code;
     }
     ctl_source(c, &s, &a);
-    snprintf(s.summary, sizeof(s.summary), "%u mailboxes", s.cells_n / s.columns_n);
+    snprintf(s.summary, sizeof(s.summary), "%s",
+             COUNT(s.cells_n / s.columns_n, "mailbox", "mailboxes"));
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
 
@@ -88,9 +89,9 @@ static void show_head(const Mq__Mailbox *m, struct screen *s)
 {
     char guid[40], size[SPAN_TEXT_SIZE];
     hex_format((struct bytes){m->guid.data, m->guid.len}, guid, sizeof(guid));
-    text_format(s->summary, sizeof(s->summary),
-                "%s of %s: %" PRIu64 " messages, %" PRIu64 " unseen, %s", m->name, m->user,
-                m->messages, m->unseen, size_format(m->bytes, size));
+    text_format(s->summary, sizeof(s->summary), "%s of %s: %s, %" PRIu64 " unseen, %s", m->name,
+                m->user, COUNT(m->messages, "message", "messages"), m->unseen,
+                size_format(m->bytes, size));
     screen_line(s,
                 "GUID %s, UIDVALIDITY %u, UIDNEXT %u, HIGHESTMODSEQ %" PRIu64 ", change %" PRIu64
                 " (changes known since %" PRIu64 ")%s",
@@ -101,10 +102,11 @@ static void show_head(const Mq__Mailbox *m, struct screen *s)
         uint64_t missing =
             m->messages - (cursor->messages < m->messages ? cursor->messages : m->messages);
         screen_line(s,
-                    "store %s%s: %" PRIu64 " messages, %" PRIu64
-                    " missing; reported up to MODSEQ %" PRIu64 " (UIDVALIDITY %u, UIDNEXT %u)%s",
-                    cursor->store, cursor->lead ? " (the record follows it)" : "", cursor->messages,
-                    missing, cursor->modseq, cursor->uidvalidity, cursor->uidnext,
+                    "store %s%s: %s, %" PRIu64 " missing; reported up to MODSEQ %" PRIu64
+                    " (UIDVALIDITY %u, UIDNEXT %u)%s",
+                    cursor->store, cursor->lead ? " (the record follows it)" : "",
+                    COUNT(cursor->messages, "message", "messages"), missing, cursor->modseq,
+                    cursor->uidvalidity, cursor->uidnext,
                     cursor->in_progress ? ", a report is under way" : "");
     }
     json_object_set_new(s->data, "mailbox", mailbox_json(m));
@@ -300,8 +302,8 @@ enum exit_code run_mailbox_changes(struct ctl *c)
     json_object_set_new(s.data, "mailbox", mailbox_json(m));
     enum status status = since_of(c, m, &since, &code);
     status = status == OK ? show_changes(c, m, since, &s, &code) : status;
-    text_format(s.summary, sizeof(s.summary), "%s: change %" PRIu64 ", %u changes since %" PRIu64,
-                m->name, m->change, s.cells_n / s.columns_n, since);
+    text_format(s.summary, sizeof(s.summary), "%s: change %" PRIu64 ", %s since %" PRIu64, m->name,
+                m->change, COUNT(s.cells_n / s.columns_n, "change", "changes"), since);
     mq__query_result__free_unpacked(result, NULL);
     if (status != OK) {
         screen_deinit(&s);

@@ -307,7 +307,8 @@ enum exit_code run_lag(struct ctl *c)
     json_object_set_new(shown.s.data, "shards", shards);
     rpo_show_lag(v, &shown.s);
     if (nodes_shown < v->nodes_n) {
-        screen_note(&shown.s, "%u more nodes: see -o json", v->nodes_n - nodes_shown);
+        screen_note(&shown.s, "%s: see -o json",
+                    COUNT(v->nodes_n - nodes_shown, "more node", "more nodes"));
     }
     return close_view(c, &shown, max_ms != 0 && over_max(v, max_ms));
 }

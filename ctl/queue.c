@@ -113,10 +113,9 @@ static enum exit_code list_queues(struct ctl *c)
         }
     }
     ctl_source(c, &s, &a);
-    snprintf(s.summary, sizeof(s.summary),
-             "%" PRIu64 " queues: %" PRIu64 " messages wait, %s; %" PRIu64
-             " have left for an unknown reason",
-             l.queues, l.open, size_format(l.bytes, size), l.unknown);
+    snprintf(s.summary, sizeof(s.summary), "%s: %s, %s; %" PRIu64 " %s left for an unknown reason",
+             COUNT(l.queues, "queue", "queues"), COUNT(l.open, "message waits", "messages wait"),
+             size_format(l.bytes, size), l.unknown, l.unknown == 1 ? "has" : "have");
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
 
@@ -248,8 +247,8 @@ enum exit_code run_queue_list(struct ctl *c)
     json_object_set_new(s.data, "items", l.rows);
     if (queue_items_read(c, 0, &body, limit_of(c), &a, item_row, &l, &code) == OK) {
         ctl_source(c, &s, &a);
-        text_format(s.summary, sizeof(s.summary), "%u items of %s", s.cells_n / s.columns_n,
-                    c->arguments.args[0]);
+        text_format(s.summary, sizeof(s.summary), "%s of %s",
+                    COUNT(s.cells_n / s.columns_n, "item", "items"), c->arguments.args[0]);
         return ctl_finish(c, &s, EXIT_HEALTHY);
     }
     screen_deinit(&s);
@@ -280,7 +279,8 @@ static void show_item(void *arg, const Mq__QueueRow *row)
                     "it has left");
     }
     if (i->recipients_omitted > 0) {
-        screen_line(s, "%u more recipients are counted only", i->recipients_omitted);
+        screen_line(s, "%s counted only",
+                    COUNT(i->recipients_omitted, "more recipient is", "more recipients are"));
     }
     for (size_t k = 0; k < i->n_recipients; k++) {
         const Mq__QueueRecipient *r = i->recipients[k];

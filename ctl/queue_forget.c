@@ -94,9 +94,11 @@ enum exit_code run_queue_forget(struct ctl *c)
     screen_init(&s, "queue_forgotten");
     ctl_source(c, &s, &a);
     text_format(s.summary, sizeof(s.summary),
-                "%zu queues of %s are removed from the record, with %" PRIu64
-                " messages that waited in them",
-                json_array_size(f.rows), f.host, f.messages);
+                "%s of %s %s removed from the record, with %s that waited in %s",
+                COUNT(json_array_size(f.rows), "queue", "queues"), f.host,
+                json_array_size(f.rows) == 1 ? "is" : "are",
+                COUNT(f.messages, "message", "messages"),
+                json_array_size(f.rows) == 1 ? "it" : "them");
     json_object_set_new(s.data, "host", json_text(f.host));
     json_object_set_new(s.data, "queues", f.rows);
     return ctl_finish(c, &s, EXIT_HEALTHY);

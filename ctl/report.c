@@ -204,17 +204,18 @@ static void show_limits(struct report *r, const struct store_sums *sums)
     json_object_set_new(r->s->data, "messages_held", json_u64(sums->held_messages));
     if (sums->held_messages > 0) {
         screen_line(r->s,
-                    "%" PRIu64
-                    " more messages are missing in their own mail store already, and "
-                    "that store does not count as having them: clusterctl held list",
-                    sums->held_messages);
+                    "%s missing in %s own mail store already, and that store does not count as "
+                    "having %s: clusterctl held list",
+                    COUNT(sums->held_messages, "more message is", "more messages are"),
+                    sums->held_messages == 1 ? "its" : "their",
+                    sums->held_messages == 1 ? "it" : "them");
     }
     if (r->facts.diverged > 0) {
-        screen_line(r->s,
-                    "%" PRIu64
-                    " more messages there have the UIDs of other messages, so they are not listed. "
-                    "They may exist only there: MQ-FEED-DIVERGED in docs/messages.md",
-                    r->facts.diverged);
+        screen_line(r->s, "%s may exist only there: MQ-FEED-DIVERGED in docs/messages.md",
+                    COUNT(r->facts.diverged,
+                          "more message there has the UID of another one, so it is not listed. It",
+                          "more messages there have the UIDs of other messages, so they are not "
+                          "listed. They"));
     }
 }
 
@@ -250,7 +251,8 @@ static void show_windows(struct report *r, const struct store_sums *sums)
         }
     }
     if (shown > WINDOWS_SHOWN) {
-        screen_line(r->s, "and %u more stores: clusterctl store list", shown - WINDOWS_SHOWN);
+        screen_line(r->s, "and %s: clusterctl store list",
+                    COUNT(shown - WINDOWS_SHOWN, "more store", "more stores"));
     }
     if (r->unreported > 0) {
         screen_line(r->s, "users that no site has ever reported: %" PRIu64, r->unreported);
@@ -337,17 +339,17 @@ static void show_totals(struct report *r, const struct store_sums *sums)
             r->site, gaps == 0 ? "" : " that is known", span_format(f->window_ms, span), held);
     } else {
         snprintf(r->s->summary, sizeof(r->s->summary),
-                 "If %s burned down now: %" PRIu64 " messages (%s) would be lost, with %" PRIu64
-                 " whole mailboxes and %" PRIu64 " users, and %" PRIu64 " queued messages",
-                 r->site, r->messages, size_format(r->bytes, size), r->mailboxes, r->users,
-                 r->queued);
+                 "If %s burned down now: %s (%s) would be lost, with %s and %s, and %s", r->site,
+                 COUNT(r->messages, "message", "messages"), size_format(r->bytes, size),
+                 COUNT(r->mailboxes, "whole mailbox", "whole mailboxes"),
+                 COUNT(r->users, "user", "users"),
+                 COUNT(r->queued, "queued message", "queued messages"));
     }
     if (r->unplaced_messages > 0) {
         size_t n = strlen(r->s->summary);
         snprintf(r->s->summary + n, sizeof(r->s->summary) - n,
-                 "; %" PRIu64
-                 " queued messages are not counted, because the site of their host is not known",
-                 r->unplaced_messages);
+                 "; %s not counted, because the site of the host is not known",
+                 COUNT(r->unplaced_messages, "queued message is", "queued messages are"));
     }
     if (r->rows > r->rows_max) {
         screen_note(r->s,

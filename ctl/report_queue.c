@@ -116,10 +116,9 @@ static void take_unplaced(struct report *r, const Mq__Queue *q)
     r->unplaced_messages += q->open;
     if (r->unplaced++ < UNPLACED_SHOWN) {
         screen_line(r->s,
-                    "queue %s of %s (%" PRIu64
-                    " messages) is not counted: the site of this host was never "
-                    "recorded, and its feed is silent",
-                    q->instance, queue_host(q->user), q->open);
+                    "queue %s of %s (%s) is not counted: the site of this host was never recorded, "
+                    "and its feed is silent",
+                    q->instance, queue_host(q->user), COUNT(q->open, "message", "messages"));
     }
     json_array_append_new(r->json_unplaced,
                           json_pack("{s:o, s:o, s:o, s:o}", "host", json_text(queue_host(q->user)),
@@ -187,8 +186,8 @@ void report_queues_show(struct report *r)
         screen_line(r->s, "no mail queue there has been reported, so queued mail is not counted");
     }
     if (r->unplaced > UNPLACED_SHOWN) {
-        screen_line(r->s, "and %" PRIu64 " more queues without a known site: -o json names each",
-                    r->unplaced - UNPLACED_SHOWN);
+        screen_line(r->s, "and %s without a known site: -o json names each",
+                    COUNT(r->unplaced - UNPLACED_SHOWN, "more queue", "more queues"));
     }
     json_object_set_new(
         r->s->data, "queue",

@@ -66,10 +66,8 @@ static void site_show(const struct rpo *r, const struct rpo_site *x, uint64_t no
         screen_line(s, "If %s burned down now: how many messages are only there is not known",
                     site);
     } else {
-        screen_line(s,
-                    "If %s burned down now: %" PRIu64
-                    " message%s (%s) %s only there; the record is %s behind",
-                    site, x->sole_messages, x->sole_messages == 1 ? "" : "s",
+        screen_line(s, "If %s burned down now: %s (%s) %s only there; the record is %s behind",
+                    site, COUNT(x->sole_messages, "message", "messages"),
                     size_format(x->sole_bytes, size), x->sole_messages == 1 ? "is" : "are", behind);
     }
 }
@@ -137,9 +135,9 @@ void rpo_show_lag(const struct cluster_view *v, struct screen *s)
         struct copy_progress p = rpo_progress(v, x->site, NULL, x->sole_bytes);
         char size[SPAN_TEXT_SIZE], behind[SPAN_TEXT_SIZE], eta[SPAN_TEXT_SIZE];
         if (x->sole_messages > 0) {
-            screen_note(s,
-                        "mail of %s: %" PRIu64 " messages (%s) are not copied; %s behind, ETA %s",
-                        x->site, x->sole_messages, size_format(x->sole_bytes, size),
+            screen_note(s, "mail of %s: %s (%s) %s not copied; %s behind, ETA %s", x->site,
+                        COUNT(x->sole_messages, "message", "messages"),
+                        size_format(x->sole_bytes, size), x->sole_messages == 1 ? "is" : "are",
                         p.under_way ? span_format(p.behind_ms, behind) : "?",
                         p.eta_known ? span_format(p.eta_ms, eta) : "?");
         }
@@ -172,9 +170,9 @@ enum severity rpo_judge(const struct cluster_view *v, struct screen *s, char *te
         return SEVERITY_OK;
     }
     if (messages > 0) {
-        snprintf(text, size, "%s%" PRIu64 " message%s (%s) exist%s at one site only",
-                 r.whole ? "" : "at least ", messages, messages == 1 ? "" : "s",
-                 size_format(bytes, bytes_text), messages == 1 ? "s" : "");
+        snprintf(text, size, "%s%s (%s) %s at one site only", r.whole ? "" : "at least ",
+                 COUNT(messages, "message", "messages"), size_format(bytes, bytes_text),
+                 messages == 1 ? "exists" : "exist");
         snprintf(hint, sizeof(hint),
                  p.on ? "clusterctl copy status shows how far the copying is, and "
                         "clusterctl report lost-site %s lists this mail"

@@ -90,9 +90,9 @@ enum exit_code run_snapshot_inspect(struct ctl *c)
     hex_format((struct bytes){sum, sizeof(sum)}, hex, sizeof(hex));
     uuid_format(&i.cluster, i.s.cluster_id);
     i.s.verdict = true;
-    text_format(i.s.summary, sizeof(i.s.summary),
-                "%s is complete: %u shards of cluster %s, taken %s ago", path, i.shards,
-                i.s.cluster_name, age_format(now, i.taken_ms, age));
+    text_format(i.s.summary, sizeof(i.s.summary), "%s is complete: %s of cluster %s, taken %s ago",
+                path, COUNT(i.shards, "shard", "shards"), i.s.cluster_name,
+                age_format(now, i.taken_ms, age));
     screen_note(&i.s, "cluster %s, sha256 %s", i.s.cluster_id, hex);
     json_object_set_new(i.s.data, "file", json_text(path));
     json_object_set_new(i.s.data, "taken", json_time(i.taken_ms));
@@ -304,9 +304,9 @@ enum exit_code run_snapshot_save(struct ctl *c)
         return code;
     }
     text_format(v.s.summary, sizeof(v.s.summary),
-                "saved %zu shards into %s. The file has everything that was acknowledged before "
-                "the command started",
-                v.f->n_shards, path);
+                "saved %s into %s. The file has everything that was acknowledged before the "
+                "command started",
+                COUNT(v.f->n_shards, "shard", "shards"), path);
     json_object_set_new(v.s.data, "file", json_text(path));
     json_object_set_new(v.s.data, "shards", v.rows);
     return ctl_finish(c, &v.s, EXIT_HEALTHY);

@@ -162,8 +162,9 @@ enum exit_code run_store_list(struct ctl *c)
         json_array_append_new(rows, store_sum_json(x, now_ms));
     }
     json_object_set_new(s.data, "stores", rows);
-    snprintf(s.summary, sizeof(s.summary), "%" PRIu64 " messages of %" PRIu64 " mailboxes (%s)",
-             sums.messages, sums.mailboxes, size_format(sums.bytes, text));
+    snprintf(s.summary, sizeof(s.summary), "%s of %s (%s)",
+             COUNT(sums.messages, "message", "messages"),
+             COUNT(sums.mailboxes, "mailbox", "mailboxes"), size_format(sums.bytes, text));
     store_sums_free(&sums);
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }

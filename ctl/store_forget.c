@@ -91,14 +91,15 @@ static enum exit_code show_plan(struct forgetting *f)
     screen_init(&s, "store_forget_plan");
     fill(f, &s);
     text_format(s.summary, sizeof(s.summary),
-                "PLAN %s  %s: %" PRIu64 " messages are removed from the record, %" PRIu64
-                " of them are at no other site",
-                f->hash, f->store, f->messages, f->sole_messages);
+                "PLAN %s  %s: %s removed from the record, %" PRIu64 " of them %s at no other site",
+                f->hash, f->store, COUNT(f->messages, "message is", "messages are"),
+                f->sole_messages, f->sole_messages == 1 ? "is" : "are");
     for (unsigned i = 0; i < f->sums.n; i++) {
         const struct store_sum *x = &f->sums.of[i];
         if (is_it(f, i)) {
-            screen_line(&s, "  %s: %" PRIu64 " mailboxes, %" PRIu64 " messages", x->shard_name,
-                        x->mailboxes, x->messages);
+            screen_line(&s, "  %s: %s, %s", x->shard_name,
+                        COUNT(x->mailboxes, "mailbox", "mailboxes"),
+                        COUNT(x->messages, "message", "messages"));
         }
     }
     if (!asked) {
@@ -152,10 +153,10 @@ static enum exit_code carry_out(struct forgetting *f)
         (void)poll(NULL, 0, f->shards > 0 ? LOOK_MS : 0);
     }
     text_format(s.summary, sizeof(s.summary),
-                f->shards == 0 ? "%s is removed from the record, with %" PRIu64 " messages"
-                               : "%s is being removed from the record, with %" PRIu64
-                                 " messages. clusterctl store list shows what is left",
-                f->store, messages);
+                f->shards == 0 ? "%s is removed from the record, with %s"
+                               : "%s is being removed from the record, with %s. clusterctl store "
+                                 "list shows what is left",
+                f->store, COUNT(messages, "message", "messages"));
     return ctl_finish(f->c, &s, f->shards == 0 ? EXIT_HEALTHY : EXIT_TIMED_OUT);
 }
 

@@ -112,7 +112,7 @@ enum exit_code run_user_list(struct ctl *c)
         return code;
     }
     ctl_source(c, &s, &a);
-    snprintf(s.summary, sizeof(s.summary), "%zu users", json_array_size(rows));
+    snprintf(s.summary, sizeof(s.summary), "%s", COUNT(json_array_size(rows), "user", "users"));
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }
 
@@ -150,7 +150,8 @@ static enum exit_code assign_all(struct ctl *c, struct user_assignment *w)
     }
     screen_init(&s, "users");
     ctl_source(c, &s, &a);
-    text_format(s.summary, sizeof(s.summary), "%" PRIu64 " users are assigned to %s", n, w->shard);
+    text_format(s.summary, sizeof(s.summary), "%s assigned to %s", COUNT(n, "user is", "users are"),
+                w->shard);
     json_object_set_new(s.data, "assigned", json_u64(n));
     return ctl_finish(c, &s, EXIT_HEALTHY);
 }

@@ -138,15 +138,14 @@ static enum exit_code show_plan(struct removal *r, const char *hash)
     bool asked = r->c->arguments.options.plan;
     screen_init(&s, "user_remove_plan");
     fill(r, &s, hash);
-    snprintf(s.summary, sizeof(s.summary),
-             "PLAN %s  %zu users go out of the record, with %" PRIu64 " messages in %" PRIu64
-             " mailboxes",
-             hash, r->n, r->messages, r->mailboxes);
+    snprintf(s.summary, sizeof(s.summary), "PLAN %s  %s out of the record, with %s in %s", hash,
+             COUNT(r->n, "user goes", "users go"), COUNT(r->messages, "message", "messages"),
+             COUNT(r->mailboxes, "mailbox", "mailboxes"));
     for (size_t i = 0; i < r->n && i < PLAN_LINES; i++) {
-        screen_line(&s, "  %s: %" PRIu64 " messages", r->of[i].name, r->of[i].messages);
+        screen_line(&s, "  %s: %s", r->of[i].name, COUNT(r->of[i].messages, "message", "messages"));
     }
     if (r->n > PLAN_LINES) {
-        screen_line(&s, "  and %zu more users", r->n - PLAN_LINES);
+        screen_line(&s, "  and %s", COUNT(r->n - PLAN_LINES, "more user", "more users"));
     }
     if (!asked) {
         screen_message(&s, "NOT_CONFIRMED", SEVERITY_YELLOW, r->c->arguments.args[0],
@@ -194,7 +193,8 @@ static enum exit_code carry_out(struct removal *r, const char *hash)
     }
     screen_init(&s, "users_removed");
     fill(r, &s, hash);
-    snprintf(s.summary, sizeof(s.summary), "%zu users are removed from the record", r->n);
+    snprintf(s.summary, sizeof(s.summary), "%s removed from the record",
+             COUNT(r->n, "user is", "users are"));
     return ctl_finish(r->c, &s, EXIT_HEALTHY);
 }
 

@@ -174,8 +174,9 @@ enum exit_code run_verify(struct ctl *c)
     json_object_set_new(s.data, "rows", rows);
     s.verdict = true;
     s.severity = bad > 0 ? SEVERITY_RED : unknown > 0 || n == 0 ? SEVERITY_YELLOW : SEVERITY_OK;
-    snprintf(s.summary, sizeof(s.summary), "%zu copies %s: %u differ, %u not verified", n,
-             deep ? "verified from every pair" : "compared", bad, unknown);
+    snprintf(s.summary, sizeof(s.summary), "%s %s: %u %s, %u not verified",
+             COUNT(n, "copy", "copies"), deep ? "verified from every pair" : "compared", bad,
+             bad == 1 ? "differs" : "differ", unknown);
     mq__admin_result__free_unpacked(result, NULL);
     return ctl_finish(c, &s,
                       bad > 0        ? EXIT_CRITICAL

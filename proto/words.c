@@ -55,7 +55,8 @@ static const char *const trouble_ids[] = {
     "name the instances that matter in [postfix] config_directories, and restart mailfeed"
 
 /* The parameters come in their order: %n the next name; the next number as %u a number, %d a span
- * of ms, %t a Unix time in ms, %s an enum status. In a hint %n is a word of a command. */
+ * of ms, %t a Unix time in ms, %s an enum status. In a hint %n is a word of a command.
+ * {one|many} follows the number before it. */
 static const struct trouble_row {
     enum trouble_kind kind;
     enum trouble_cause cause;
@@ -74,19 +75,17 @@ static const struct trouble_row {
      "mailboxes of this user",
      LOOK_AT_USER},
     {TROUBLE_USER, CAUSE_UNREAD,
-     "the mail of this user could not be reported %u times in a row: %u mailboxes could not be "
-     "read; one is %n",
+     "the mail of this user could not be reported %u times in a row: %u {mailbox|mailboxes} could "
+     "not be read{:|; one is} %n",
      LOOK_AT_USER},
     {TROUBLE_USER, CAUSE_UNINDEXED,
-     "%u visits in a row failed: Dovecot has the indexes of %u mailboxes in memory only, so the "
-     "feed "
-     "cannot see what changes there; one is %n",
+     "%u visits in a row failed: Dovecot has the indexes of %u {mailbox|mailboxes} in memory only, "
+     "so the feed cannot see what changes there; one is %n",
      "the log of Dovecot on that host says why. Make room on the volume of its indexes. If "
      "mail_location has INDEX=MEMORY, put a directory there"},
     {TROUBLE_USER, CAUSE_UIDS_REUSED,
-     "%u visits in a row failed: in %u mailboxes new messages have the numbers (UIDs) of old ones, "
-     "so "
-     "they are not recorded, and mail programs may show wrong ones. One is %n",
+     "%u visits in a row failed: in %u {mailbox|mailboxes} new messages have the numbers (UIDs) of "
+     "old ones, so they are not recorded, and mail programs may show wrong ones. One is %n",
      "this happens after a backup was restored. Give the mailbox another UIDVALIDITY on that host: "
      "doveadm mailbox update --uid-validity NUMBER. docs/messages.md says how"},
     {TROUBLE_USER, CAUSE_DIED,
@@ -119,7 +118,7 @@ static const struct trouble_row {
      "change "
      "is intended, set [dovecot] inbox_replaced = delete for one start of the feed"},
     {TROUBLE_UNASSIGNED, CAUSE_NONE,
-     "%u users have no shard, so their mail is not recorded; one is %n",
+     "%u {user has|users have} no shard, so {its|their} mail is not recorded{:|; one is} %n",
      "clusterctl user assign %n SHARD"},
     {TROUBLE_SWEEP, CAUSE_NONE, "the last look at all mailboxes failed: %s",
      "look at the log of mailfeed on that host"},
@@ -134,7 +133,7 @@ static const struct trouble_row {
     {TROUBLE_POSITION, CAUSE_FULL, "the cluster has no room for the store %n of this host",
      GIVE_BACK},
     {TROUBLE_USERS_MAX, CAUSE_NONE,
-     "the mail of %u users is not recorded, because [feed] users_max is %u",
+     "the mail of %u {user|users} is not recorded, because [feed] users_max is %u",
      "raise [feed] users_max"},
     {TROUBLE_QUEUE_UNASSIGNED, CAUSE_NONE,
      "the mail queue of %n has no shard, so it is not recorded",
@@ -206,8 +205,8 @@ static const struct trouble_row {
      "their sizes",
      LOOK_AT_MESSAGE},
     {TROUBLE_USER_NAME, CAUSE_NONE,
-     "the mail of %u users is not recorded, because doveadm would misunderstand their names; one "
-     "is %n",
+     "the mail of %u {user|users} is not recorded, because doveadm would misunderstand {its "
+     "name:|their names; one is} %n",
      "rename them: use UTF-8 without control characters, * and ?, no blank at an end, and no - at "
      "the beginning. Or leave them out: [dovecot] exclude_users"},
     {TROUBLE_USER_UNKNOWN, CAUSE_NONE,
@@ -320,9 +319,14 @@ static void fill(char *out, size_t size, const char *row, struct parameters p, b
 {
     struct sentence s;
     char name[TEXT_NAME_SIZE];
+    bool one = false, skips = false;
     sentence_init(&s, out, size);
     for (; *row != '\0'; row++) {
-        if (*row != '%') {
+        if (*row == '{' || *row == '|' || *row == '}') {
+            skips = *row == (one ? '|' : '{');
+        } else if (skips) {
+            continue;
+        } else if (*row != '%') {
             sentence_add(&s, "%c", *row);
         } else if (*++row == 'n') {
             const char *next = p.names_n > 0 ? *p.names : "?";
@@ -331,7 +335,7 @@ static void fill(char *out, size_t size, const char *row, struct parameters p, b
             p.names_n -= p.names_n > 0;
         } else if (p.numbers_n > 0) {
             add_number(&s, *row, *p.numbers);
-            p.numbers++;
+            one = *p.numbers++ == 1;
             p.numbers_n--;
         } else {
             sentence_add(&s, "?");

@@ -94,9 +94,8 @@ static void checkpoint_look(const struct admin *admin, struct seen_shard *seen,
     seen->checkpoint_told_ms = now_ms;
     seen->checkpoints_told = v->checkpoints_total;
     events_add(admin->self->events, "MQ-EVENT-CHECKPOINT", EVENT_OK, v->name, NULL,
-               "shard %s is saved up to index %" PRIu64 ", %" PRIu64
-               " checkpoint%s since the last event",
-               v->name, v->checkpoint_index, since, since == 1 ? "" : "s");
+               "shard %s is saved up to index %" PRIu64 ", %s since the last event", v->name,
+               v->checkpoint_index, COUNT(since, "checkpoint", "checkpoints"));
 }
 
 static void state_look(const struct admin *admin, struct seen_shard *seen,

@@ -85,8 +85,8 @@ static void rails_of_member(struct plan *p, struct admin *admin, const struct sh
         alive ? "it answered %" PRIu64 " ms ago" : "it has not answered lately (%" PRIu64 " ms)",
         peer != NULL ? peer->contact_age_ms : 0);
     bool near = peer != NULL && peer->match_known && peer->lag_entries <= LAG_ENTRIES_MAX;
-    plan_rail(p, "caught_up", near, "it is %" PRIu64 " entries behind, %u are allowed",
-              peer != NULL ? peer->lag_entries : 0, LAG_ENTRIES_MAX);
+    plan_rail(p, "caught_up", near, "it is %s behind, %u are allowed",
+              COUNT(peer != NULL ? peer->lag_entries : 0, "entry", "entries"), LAG_ENTRIES_MAX);
     bool runs = target_runs(admin, m->node, v->shard, text, sizeof(text));
     plan_rail(p, "replica_good", runs, "%s", text);
 }

@@ -18,9 +18,10 @@ void feed_notify_text(const struct feed *f, char out[FEED_NOTIFY_TEXT_MAX])
                     f->uplink.why[0] != '\0' ? ": " : "", f->uplink.why);
     } else {
         snprintf(out, FEED_NOTIFY_TEXT_MAX,
-                 "reporting to %s: %u users, %llu waiting, %llu without a shard, %llu failures",
-                 uplink_node(&f->uplink), f->sweep.users_seen, (unsigned long long)f->waiting_n,
-                 (unsigned long long)c->unassigned, (unsigned long long)c->failed);
+                 "reporting to %s: %s, %llu waiting, %llu without a shard, %s",
+                 uplink_node(&f->uplink), COUNT(f->sweep.users_seen, "user", "users"),
+                 (unsigned long long)f->waiting_n, (unsigned long long)c->unassigned,
+                 COUNT(c->failed, "failure", "failures"));
     }
 }
 

@@ -62,15 +62,16 @@ void candidate_reason(const struct candidate *c, enum candidate_check check, str
             break;
         case CANDIDATE_CAUGHT_UP:
             if (c->lag_known) {
-                sentence_add(s, "%llu entries behind, %u allowed",
-                             (unsigned long long)c->lag_entries, CANDIDATE_LAG_ENTRIES);
+                sentence_add(s, "%s behind, %u allowed", COUNT(c->lag_entries, "entry", "entries"),
+                             CANDIDATE_LAG_ENTRIES);
             } else {
                 sentence_add(s, "how far it is behind is not known");
             }
             break;
         default:
             if (c->reach_known) {
-                sentence_add(s, "it reaches %u voters, %u are needed", c->reaches, c->majority);
+                sentence_add(s, "it reaches %s, %u are needed",
+                             COUNT(c->reaches, "voter", "voters"), c->majority);
             } else {
                 sentence_add(s, "whom it reaches is not known");
             }

@@ -93,7 +93,8 @@ static void feeds_certificates(const struct observation *o, struct findings *f)
     sentence_add(&s, "the certificate of the feed on %s expires in %s", first->host,
                  span_format(first->certificate_left_ms, span));
     if (n > 1) {
-        sentence_add(&s, ". The certificates of %u more feeds expire soon", n - 1);
+        sentence_add(&s, ". The %s of %s soon", n == 2 ? "certificate" : "certificates",
+                     COUNT(n - 1, "more feed expires", "more feeds expire"));
     }
     finding_next(at, &s);
     sentence_add(&s,
@@ -307,8 +308,9 @@ static void lag_text(const struct observed_replica *r, const struct lag_verdict 
                      struct sentence *s)
 {
     char span[SPAN_TEXT_SIZE];
-    sentence_add(s, "%s behind (%llu entries, %llu kB)", span_format(r->lag_ms, span),
-                 (unsigned long long)r->lag_entries, (unsigned long long)(r->lag_bytes >> 10));
+    sentence_add(s, "%s behind (%s, %llu kB)", span_format(r->lag_ms, span),
+                 COUNT(r->lag_entries, "entry", "entries"),
+                 (unsigned long long)(r->lag_bytes >> 10));
     if (r->lag_slope_known) {
         bool falls = r->lag_slope_us < 0;
         uint64_t size = falls ? 0 - (uint64_t)r->lag_slope_us : (uint64_t)r->lag_slope_us;
@@ -408,10 +410,12 @@ static void held(const struct observed_shard *s, struct findings *f)
     struct finding *at = findings_add(f, FINDING_HELD, SEVERITY_YELLOW, s->name);
     finding_text(at, &text);
     sentence_add(&text,
-                 "%llu messages in %llu mailboxes of %s are missing in their mail store. That is "
-                 "more than on an ordinary day, so the record keeps them until you have looked",
-                 (unsigned long long)s->held_messages, (unsigned long long)s->held_mailboxes,
-                 s->name);
+                 "%s in %s of %s %s mail store. That is more than on an ordinary day, so the "
+                 "record keeps %s until you have looked",
+                 COUNT(s->held_messages, "message", "messages"),
+                 COUNT(s->held_mailboxes, "mailbox", "mailboxes"), s->name,
+                 s->held_messages == 1 ? "is missing in its" : "are missing in their",
+                 s->held_messages == 1 ? "it" : "them");
     finding_next(at, &text);
     sentence_add(&text, "clusterctl held list shows whose they are");
 }
@@ -450,9 +454,8 @@ static void unsealed(const struct observation *o, struct findings *f)
     }
     struct finding *at = findings_add(f, FINDING_UNSEALED, SEVERITY_YELLOW, witness);
     finding_text(at, &s);
-    sentence_add(&s,
-                 "%s can read what mail shards write, because %u node%s no key to encrypt the log",
-                 witness, n, n == 1 ? " has" : "s have");
+    sentence_add(&s, "%s can read what mail shards write, because %s no key to encrypt the log",
+                 witness, COUNT(n, "node has", "nodes have"));
     finding_next(at, &s);
     sentence_add(&s,
                  "run clusterctl cert log-key --out new, copy new/log.key to all data nodes, and "

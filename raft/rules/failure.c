@@ -378,7 +378,7 @@ static void site_down(const struct observation *o, unsigned first, unsigned node
     finding_text(at, &s);
     sentence_add(&s, "site %s has been DOWN", site);
     since_text(o, at, since, &s);
-    sentence_add(&s, " (0 of %u nodes heard by ", nodes);
+    sentence_add(&s, " (0 of %s heard by ", COUNT(nodes, "node", "nodes"));
     reporters(o, first, &s);
     sentence_add(&s, "): %s",
                  stopped && nodes == 1 ? STOPPED_TEXT

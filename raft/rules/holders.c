@@ -101,9 +101,10 @@ static void sole_site(const struct observation *o, unsigned site, struct finding
     struct finding *at = findings_add(f, FINDING_SOLE_SITE, SEVERITY_ORANGE, name);
     finding_text(at, &t);
     sentence_add(&t,
-                 "%s alone holds %s%llu entries of %s. No other site has them, and the witness has "
-                 "removed them from its log",
-                 name, l.n > 1 ? "up to " : "", (unsigned long long)most, names);
+                 "%s alone holds %s%s of %s. No other site has %s, and the witness has removed %s "
+                 "from its log",
+                 name, l.n > 1 ? "up to " : "", COUNT(most, "entry", "entries"), names,
+                 most == 1 ? "it" : "them", most == 1 ? "it" : "them");
     finding_next(at, &t);
     sentence_add(&t,
                  "repair the network between %s and the other sites. They then copy by themselves "

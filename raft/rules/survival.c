@@ -212,7 +212,7 @@ void survival_text(const struct observation *o, const struct survival *v, struct
     sentence_init(&no, bad, sizeof(bad));
     unsigned serves_n = sites_list(o, v, SITE_LOSS_SERVES, " or ", &yes);
     unsigned stops_n = sites_list(o, v, SITE_LOSS_STOPS, " or ", &no);
-    const char *plural = v->nodes == 1 ? "" : "s";
+    const char *nodes = COUNT((uint64_t)v->nodes, "node", "nodes");
     if (v->nodes < 0) {
         weakest_text(o, v, s);
     } else if (v->voters == 1) {
@@ -220,16 +220,16 @@ void survival_text(const struct observation *o, const struct survival *v, struct
     } else if (serves_n > 0 && stops_n == 0) {
         sentence_add(s, "survives the loss of any 1 site");
         if (v->nodes > 0) {
-            sentence_add(s, " or any %d node%s", v->nodes, plural);
+            sentence_add(s, " or any %s", nodes);
         }
     } else if (serves_n > 0) {
         sentence_add(s, "survives the loss of site %s", good);
         if (v->nodes > 0) {
-            sentence_add(s, ", or of any %d node%s", v->nodes, plural);
+            sentence_add(s, ", or of any %s", nodes);
         }
         sentence_add(s, ", but NOT of site %s", bad);
     } else if (v->nodes > 0) {
-        sentence_add(s, "survives the loss of any %d node%s, but NOT of a site", v->nodes, plural);
+        sentence_add(s, "survives the loss of any %s, but NOT of a site", nodes);
     } else {
         sentence_add(s, "survives no further loss");
     }

@@ -12,7 +12,7 @@ cp "$DOVECOT_CONF" "$HOST/conf"
 echo "$lines" >>"$DOVECOT_CONF"
 site_mail "$CASE" INBOX 2
 site_changes
-says 'indexes of [12] mailboxes in memory only'
+says 'indexes of [12] mailbox(es)? in memory only'
 folders_are "$CASE" 'INBOX 3' 'Sent 2' || fail "the node holds: $(<"$HOST/folders")"
 cat "$HOST/conf" >"$DOVECOT_CONF"
 says_not 'in memory only'

@@ -110,7 +110,7 @@ for a in bj1 bj2; do for b in sh1 sh2; do between $a $b cut; done; done
 check what_is_acknowledged_in_one_site "$TOOLS/writer" --nodes "$(cluster_address bj1 bj2)" --ca "$CLUSTER_CA" --cert "$CLUSTER_CERT" \
     --key "$CLUSTER_KEY" --user anna --fill 100000 --value 200
 check is_said_to_be_there_alone says 20 10 bj1,wit1 status -- 'survives the loss of site shanghai, but NOT of site beijing or witness' \
-    'ORANGE SOLE_SITE: beijing alone holds [0-9]+ entries of mail-beijing' 'do not: stop nodes of beijing'
+    'ORANGE SOLE_SITE: beijing alone holds [0-9]+ entr(y|ies) of mail-beijing' 'do not: stop nodes of beijing'
 cluster_kill bj1 bj2
 check nobody_promises_that_nothing_is_lost says 30 11 sh1,sh2,wit1 status -- '^RED QUORUM_LOST: no quorum for mail-beijing: ' \
     'next: bring back at least 1 of bj1 bj2. Only their disks may have what sh1 sh2 must copy'

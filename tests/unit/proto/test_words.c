@@ -6,10 +6,10 @@
 
 static struct words said;
 
-static void say(uint32_t kind, uint32_t cause, const char *name)
+static void say_counted(uint32_t kind, uint32_t cause, const char *name, uint64_t n)
 {
     char *names[] = {(char *)(uintptr_t)name, (char *)(uintptr_t)name};
-    uint64_t numbers[] = {3, 4, 5};
+    uint64_t numbers[] = {n, 4, 5};
     Mq__FeedTrouble t = MQ__FEED_TROUBLE__INIT;
     t.kind = kind;
     t.cause = cause;
@@ -20,6 +20,11 @@ static void say(uint32_t kind, uint32_t cause, const char *name)
     words_of_trouble(&t, &said);
 }
 
+static void say(uint32_t kind, uint32_t cause, const char *name)
+{
+    say_counted(kind, cause, name, 3);
+}
+
 static void every_kind_has_an_id_a_sentence_and_a_hint(void)
 {
     for (uint32_t kind = 1; kind < TROUBLE_KINDS; kind++) {
@@ -28,6 +33,15 @@ static void every_kind_has_an_id_a_sentence_and_a_hint(void)
         CHECK(said.text[0] != '\0' && said.hint[0] != '\0');
         CHECK(strchr(said.text, '%') == NULL && strchr(said.text, '?') != said.text);
     }
+}
+
+static void one_thing_is_singular(void)
+{
+    say_counted(TROUBLE_UNASSIGNED, CAUSE_NONE, "anna@bj.example", 1);
+    CHECK_STR_EQ(said.text, "1 user has no shard, so its mail is not recorded: anna@bj.example");
+    CHECK_STR_EQ(COUNT(0, "entry", "entries"), "0 entries");
+    CHECK_STR_EQ(COUNT(1, "entry", "entries"), "1 entry");
+    CHECK_STR_EQ(COUNT(UINT64_MAX, "entry", "entries"), "18446744073709551615 entries");
 }
 
 static void parameters_stand_where_the_sentence_wants_them(void)
@@ -120,6 +134,7 @@ CHECK_MAIN
 {
     RUN(a_state_is_told_with_its_details);
     RUN(every_kind_has_an_id_a_sentence_and_a_hint);
+    RUN(one_thing_is_singular);
     RUN(parameters_stand_where_the_sentence_wants_them);
     RUN(what_is_not_known_is_a_number_without_a_hint);
     RUN(parameters_that_are_missing_are_question_marks);

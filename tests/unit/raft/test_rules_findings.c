@@ -47,8 +47,8 @@ static void of_the_feeds_certificates_the_first_to_end_is_named(void)
     w.o.feeds_n = 3;
     CHECK_EQ(certificate_severity(), SEVERITY_ORANGE);
     CHECK_STR_EQ(found(FINDING_CERT_EXPIRES)->text,
-                 "the certificate of the feed on mx2 expires in 3d. The certificates of 1 more "
-                 "feeds expire soon");
+                 "the certificate of the feed on mx2 expires in 3d. The certificate of 1 more "
+                 "feed expires soon");
     CHECK_STR_EQ(found(FINDING_CERT_EXPIRES)->next,
                  "clusterctl cert issue host mx2 --site beijing --store b, install the certificate "
                  "there, then systemctl reload mailfeed");
