@@ -12,7 +12,7 @@ graph() {
 # The commits of the clean-up. The commits between these ranges add capabilities, so they do not
 # count. The first range also mends faults, and their statements count against the clean-up.
 CLEAN_UP=(b6acef6..04e6d46 ef1c8e7~..ef1c8e7 a2399db~..a2399db a41cc49~..a41cc49 ee85e81~..ee85e81
-    d15c139..da64022)
+    d15c139..cbdb115)
 
 # statements COMMIT: the semicolons of the product's C code, outside comments and literals.
 statements() {
