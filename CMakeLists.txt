@@ -1,4 +1,4 @@
-# Mailquorum: one static library a room (docs/building.md), one executable a main file.
+# Mailquorum: one static library a room (docs/design/house.md), one executable a main file.
 #
 # Sources are globbed with CONFIGURE_DEPENDS: a new file in a room needs no edit here, and a room that has no
 # file yet is left out. Nothing here touches the network.
@@ -76,7 +76,10 @@ if(MQ_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "MQ_FUZZ needs clang: configure with -DCMAKE_C_COMPILER=clang-14 (preset: fuzz)")
   endif()
-  add_compile_options(-fsanitize=fuzzer-no-link)
+  # The fuzzers also count the lines that run. LLVM_PROFILE_FILE names another file for the counts.
+  add_compile_options(-fsanitize=fuzzer-no-link -fcoverage-mapping
+                      -fprofile-instr-generate=${PROJECT_BINARY_DIR}/last.profraw)
+  add_link_options(-fprofile-instr-generate)
 endif()
 
 # ---- the libraries we stand on --------------------------------------------------------------------------
@@ -168,19 +171,21 @@ endif()
 
 mq_room(mq_base PATTERNS base/*.c LINKS Threads::Threads)
 mq_room(mq_proto PATTERNS proto/*.c LINKS mq_base mq_generated PkgConfig::PROTOBUFC PkgConfig::OPENSSL)
+mq_room(mq_net PATTERNS proto/net/*.c LINKS mq_proto PkgConfig::UV)
 mq_room(mq_storage PATTERNS storage/*.c
         LINKS mq_proto mq_generated mq_base PkgConfig::LMDB PkgConfig::XXHASH)
 mq_room(mq_raft PATTERNS raft/*.c raft/rules/*.c
         LINKS mq_proto mq_generated mq_base PkgConfig::RAFT PkgConfig::XXHASH)
-mq_room(mq_node PATTERNS node/*.c node/*/*.c node/feed/*/*.c
-        LINKS mq_storage mq_raft mq_proto mq_generated mq_base PkgConfig::UV PkgConfig::JANSSON
-              PkgConfig::INIH)
-mq_room(mq_ctl PATTERNS ctl/*.c
+mq_room(mq_node PATTERNS node/*.c node/*/*.c
+        LINKS mq_storage mq_raft mq_net PkgConfig::INIH)
+mq_room(mq_mailhost PATTERNS mailhost/*.c mailhost/*/*.c
+        LINKS mq_net PkgConfig::XXHASH PkgConfig::JANSSON PkgConfig::INIH)
+mq_room(mq_ctl PATTERNS ctl/*.c ctl/*/*.c
         LINKS mq_proto mq_generated mq_base PkgConfig::JANSSON PkgConfig::INIH PkgConfig::OPENSSL)
 
-set(node_libs mq_node mq_storage mq_raft mq_proto mq_generated mq_base)
+set(node_libs mq_node mq_storage mq_raft mq_net mq_proto mq_generated mq_base)
 mq_program(mailquorumd node/mailquorumd_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS ${node_libs})
-mq_program(mailfeed node/feed/mailfeed_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS ${node_libs})
+mq_program(mailfeed mailhost/mailfeed_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS mq_mailhost)
 mq_program(clusterctl ctl/clusterctl_main.c INTO ${CMAKE_INSTALL_BINDIR}
            LINKS mq_ctl mq_proto mq_generated mq_base)
 mq_program(mq-replay node/mq_replay_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS ${node_libs})
@@ -225,7 +230,7 @@ if(NOT MQ_TESTS)
 endif()
 enable_testing()
 
-set(all_libs mq_ctl ${node_libs} PkgConfig::UV PkgConfig::JANSSON PkgConfig::INIH PkgConfig::LMDB
+set(all_libs mq_ctl mq_mailhost ${node_libs} PkgConfig::UV PkgConfig::JANSSON PkgConfig::INIH PkgConfig::LMDB
              PkgConfig::RAFT PkgConfig::XXHASH PkgConfig::OPENSSL PkgConfig::PROTOBUFC Threads::Threads)
 # What a unit test of a room is linked with: that room and those below. Any other folder gets everything.
 set(unit_base mq_base Threads::Threads)
@@ -279,7 +284,7 @@ set_tests_properties(test_recorded_next PROPERTIES LABELS "unit;storage" TIMEOUT
 
 mq_link(test_request next_release)
 
-foreach(name test_brake test_recorded test_recorded_next test_rights test_text test_log_line test_screen test_words)
+foreach(name test_deletion_filter test_recorded test_recorded_next test_rights test_text test_log_line test_screen test_words)
   target_compile_definitions(${name} PRIVATE MQ_SOURCE="${PROJECT_SOURCE_DIR}")
 endforeach()
 
@@ -299,8 +304,8 @@ foreach(file ${sim_mains} ${sim_tests})
   endif()
 endforeach()
 
-# One executable a file: measurements, and helpers of the suites with real processes.
-file(GLOB tools CONFIGURE_DEPENDS tests/bench/*.c tests/cluster/*.c)
+# One executable a file: measurements, and helpers of the system tests.
+file(GLOB tools CONFIGURE_DEPENDS tests/bench/*.c tests/tools/*.c)
 foreach(file ${tools})
   get_filename_component(name ${file} NAME_WE)
   mq_test_program(${name} ${file} ${all_libs})
@@ -308,7 +313,8 @@ endforeach()
 target_compile_definitions(evil PRIVATE MQ_SOURCE="${PROJECT_SOURCE_DIR}")
 target_link_options(poisoned PRIVATE -Wl,--wrap=apply_dict)
 
-if(MQ_FUZZ)
+# Without MQ_FUZZ nothing guides a fuzzer, but it can replay its corpus.
+if(MQ_FUZZ OR (MQ_SANITIZE AND CMAKE_C_COMPILER_ID STREQUAL "Clang"))
   add_custom_target(fuzzers)
   file(GLOB fuzzers CONFIGURE_DEPENDS tests/fuzz/fuzz_*.c)
   foreach(file ${fuzzers})
@@ -320,9 +326,15 @@ if(MQ_FUZZ)
   endforeach()
 endif()
 
-file(GLOB house_tests CONFIGURE_DEPENDS tests/house/*.sh)
+file(GLOB house_tests CONFIGURE_DEPENDS tests/house/*.sh tests/house/*.py)
+find_program(MQ_CLANG_FORMAT clang-format-14)
+if(NOT MQ_CLANG_FORMAT)
+  list(FILTER house_tests EXCLUDE REGEX "/format\\.sh$")
+endif()
 foreach(file ${house_tests})
   get_filename_component(name ${file} NAME_WE)
   add_test(NAME house_${name} COMMAND ${file} ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR})
   set_tests_properties(house_${name} PROPERTIES LABELS house TIMEOUT 300 SKIP_RETURN_CODE 77)
 endforeach()
+# `./test.sh quick` leaves out the slow ones.
+set_tests_properties(house_analyser house_shellcheck PROPERTIES LABELS lint TIMEOUT 900)

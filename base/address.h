@@ -1,5 +1,5 @@
 /* Network addresses as text: host:port, or [IPv6 address]:port (RFC 3986, section 3.2.2). The
- * topology, the founding file and the configuration files use this form. */
+ * topology, the bootstrap file and the configuration files use this form. */
 #ifndef MQ_BASE_ADDRESS_H
 #define MQ_BASE_ADDRESS_H
 

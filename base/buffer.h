@@ -25,7 +25,8 @@ struct buffer {
 
 void buffer_init(struct buffer *b, size_t size_max);
 void buffer_deinit(struct buffer *b);
-/* Makes room for `more` bytes behind the content; *out_at points there. Does not change size. */
+/* Makes room for `more` bytes behind the content; *out_at points there. Does not change size. Both
+ * fail with TOO_BIG beyond size_max, and with NO_MEMORY. */
 enum status buffer_reserve(struct buffer *b, size_t more, uint8_t **out_at);
 enum status buffer_append(struct buffer *b, const void *data, size_t size);
 /* Removes `size` bytes from the front and moves the rest there. */

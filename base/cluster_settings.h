@@ -35,7 +35,7 @@ const struct cluster_setting *cluster_setting_find(const char *key, struct error
 /* The key of a row. */
 const char *cluster_setting_key(const struct cluster_setting *s, char key[CLUSTER_SETTING_KEY_MAX]);
 /* Checks that the value parses and is within the row's bounds. *out_s receives it, unless out_s is
- * NULL. */
+ * NULL. Errors: INVALID or TOO_BIG. */
 enum status cluster_setting_check(const struct cluster_setting *s, const char *value,
                                   struct cluster_settings *out_s, struct error *e);
 /* The text behind NAME= in the first item that begins so; empty: there is none. */

@@ -6,7 +6,7 @@
  * file as it was.
  *
  * Only a missing descriptor is waited for. Other threads close theirs within seconds, and a file
- * that can't be opened would cost a store its environment. */
+ * that can't be opened would cost a db its environment. */
 #include "base/disk.h"
 
 #include <dirent.h>

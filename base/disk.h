@@ -4,8 +4,9 @@
  * names its call site ("log.batch", "checkpoint.side_file"). The crash tests leave out the syncs of
  * one site at a time, and must then find lost data.
  *
- * Failures are statuses of status_from_errno(). After a failed sync the caller must end the process
- * (see raft/log.h). A call that needs a descriptor waits up to 5 s for one, then fails with
+ * Each disk_ function fails with the status of its errno (status_from_errno()), such as NOT_FOUND,
+ * EXISTS, PERMISSION, NO_SPACE, NO_MEMORY or IO. After a failed sync the caller must end the
+ * process (see raft/log.h). A call that needs a descriptor waits up to 5 s for one, then fails with
  * NO_FILES. */
 #ifndef MQ_BASE_DISK_H
 #define MQ_BASE_DISK_H
@@ -125,7 +126,7 @@ static inline enum status disk_free_bytes(struct disk *d, const char *path, uint
     return d->ops->free_bytes(d, path, out_bytes);
 }
 
-/* Small files, read and written whole. */
+/* Small files, read and written whole. TOO_BIG: the file to read, or a path, is too long. */
 #define DISK_SMALL_FILE_MAX (1024 * 1024)
 /* Allocates *out_data, which the caller frees. A NUL follows the data and is not counted. */
 enum status disk_read_file(struct disk *d, const char *path, uint8_t **out_data, size_t *out_size);

@@ -17,11 +17,11 @@
 
 enum lane {
     LANE_LOG,   /* one thread: writes and syncs of the write-ahead log, reading back old entries */
-    LANE_APPLY, /* one thread: every write transaction of every shard's store */
+    LANE_APPLY, /* one thread: every write transaction of every shard's db */
     LANE_SYNC,  /* one thread: fdatasync of environments, side files */
     LANE_READ,  /* two threads: read transactions of queries */
-    LANE_COPY,  /* one thread: sources of copies, installs */
-    LANE_SCRUB, /* one thread of low priority: reading all pages of a store */
+    LANE_SNAPSHOT, /* one thread: sources of snapshots, installs */
+    LANE_SCRUB,    /* one thread of low priority: reading all pages of a db */
     LANE_COUNT
 };
 
@@ -50,6 +50,7 @@ static inline void executor_submit(struct executor *e, enum lane lane, struct jo
 /* Real threads. `wake` is called from job threads when completions are waiting (node/ wires it to
  * uv_async_send); the loop then calls executor_threads_complete(). */
 struct executor_threads;
+/* Errors: NO_MEMORY. */
 enum status executor_threads_new(void (*wake)(void *arg), void *arg,
                                  struct executor_threads **out_e);
 struct executor *executor_threads_executor(struct executor_threads *e);

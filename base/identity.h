@@ -1,6 +1,6 @@
 /* The ids that travel between nodes and lie on disks.
  *
- *   node      one mailquorumd: a small number (1..64) and a name, both from the founding file
+ *   node      one mailquorumd: a small number (1..64) and a name, both from the layout
  *   replica   one shard on one node: a random 64-bit id that is never reused; Raft's votes name it
  *   shard     one Raft group; 0 is the directory; ids are never reused
  *   epoch     the recovery generation of a shard; messages of another epoch are refused

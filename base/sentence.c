@@ -1,29 +1,10 @@
-/* A small formatter of its own; sentence.h lists what it understands. */
 #include "base/sentence.h"
 
 #include <stdarg.h>
-#include <stdbool.h>
-#include <string.h>
+#include <stdio.h>
 
 #include "base/must.h"
 #include "base/text.h"
-
-static void put(struct sentence *s, const char *text, size_t n)
-{
-    size_t room = s->size - 1 - s->used;
-    bool over = n > room;
-    if (s->cut) {
-        return;
-    }
-    n = n < room ? n : room;
-    memcpy(s->text + s->used, text, n);
-    s->used += n;
-    s->text[s->used] = '\0';
-    if (over) {
-        s->cut = true;
-        text_cut(s->text, s->size);
-    }
-}
 
 void sentence_init(struct sentence *s, char *text, size_t size)
 {
@@ -32,73 +13,20 @@ void sentence_init(struct sentence *s, char *text, size_t size)
     text[0] = '\0';
 }
 
-static void put_number(struct sentence *s, unsigned long long value, bool negative, unsigned width,
-                       bool zeros)
-{
-    char digits[24];
-    size_t at = sizeof(digits);
-    do {
-        digits[--at] = (char)('0' + value % 10);
-        value /= 10;
-    } while (value > 0);
-    while (zeros && sizeof(digits) - at < width && at > 1) {
-        digits[--at] = '0';
-    }
-    if (negative) {
-        digits[--at] = '-';
-    }
-    for (size_t n = sizeof(digits) - at; n < width; n++) {
-        put(s, " ", 1);
-    }
-    put(s, digits + at, sizeof(digits) - at);
-}
-
-/* Appends one directive, from behind its %, and returns where it ends. */
-static const char *directive(struct sentence *s, const char *p, va_list *args)
-{
-    bool zeros = *p == '0';
-    unsigned width = 0;
-    for (; *p >= '0' && *p <= '9'; p++) {
-        width = width * 10 + (unsigned)(*p - '0');
-    }
-    if (p[0] == 'l' && p[1] == 'l' && p[2] == 'u') {
-        put_number(s, va_arg(*args, unsigned long long), false, width, zeros);
-        return p + 3;
-    }
-    if (*p == 's') {
-        const char *text = va_arg(*args, const char *);
-        put(s, text, strlen(text));
-    } else if (*p == 'u') {
-        put_number(s, va_arg(*args, unsigned), false, width, zeros);
-    } else if (*p == 'd') {
-        int value = va_arg(*args, int);
-        put_number(s, value < 0 ? 0ull - (unsigned long long)value : (unsigned long long)value,
-                   value < 0, width, zeros);
-    } else if (*p == 'c') {
-        char c = (char)va_arg(*args, int);
-        put(s, &c, 1);
-    } else {
-        must(*p == '%');
-        put(s, "%", 1);
-    }
-    return p + 1;
-}
-
 void sentence_add(struct sentence *s, const char *format, ...)
 {
+    if (s->cut) {
+        return;
+    }
     va_list args;
     va_start(args, format);
-    for (const char *p = format; *p != '\0';) {
-        const char *plain = p;
-        while (*p != '\0' && *p != '%') {
-            p++;
-        }
-        put(s, plain, (size_t)(p - plain));
-        if (*p == '%') {
-            p = directive(s, p + 1, &args);
-        }
-    }
+    size_t n = (size_t)vsnprintf(s->text + s->used, s->size - s->used, format, args);
     va_end(args);
+    s->cut = n >= s->size - s->used;
+    s->used = s->cut ? s->size - 1 : s->used + n;
+    if (s->cut) {
+        text_cut(s->text, s->size);
+    }
 }
 
 const char *span_format(uint64_t ms, char text[SPAN_TEXT_SIZE])
@@ -121,6 +49,20 @@ const char *span_format(uint64_t ms, char text[SPAN_TEXT_SIZE])
 const char *age_format(uint64_t now_ms, uint64_t at_ms, char text[SPAN_TEXT_SIZE])
 {
     return span_format(now_ms > at_ms ? now_ms - at_ms : 0, text);
+}
+
+const char *size_format(uint64_t bytes, char text[SPAN_TEXT_SIZE])
+{
+    static const char units[] = "BKMGTP";
+    unsigned unit = 0;
+    double value = (double)bytes;
+    while (value >= 1024 && unit < 5) {
+        value /= 1024;
+        unit++;
+    }
+    snprintf(text, SPAN_TEXT_SIZE, unit == 0 || value >= 10 ? "%.0f%c" : "%.1f%c", value,
+             units[unit]);
+    return text;
 }
 
 const char *time_format(uint64_t unix_ms, char text[TIME_TEXT_SIZE])

@@ -1,8 +1,5 @@
 /* Sentences for people, written piece by piece into memory of the caller. A text that is too long
- * is cut after a word, and always ends with a NUL. No call fails.
- *
- * Pure rules use this, so it needs neither the C library's formatting nor its locale, and allocates
- * nothing. */
+ * is cut after a word, and always ends with a NUL. No call fails. Pure. */
 #ifndef MQ_BASE_SENTENCE_H
 #define MQ_BASE_SENTENCE_H
 
@@ -18,7 +15,6 @@ struct sentence {
 
 /* size > 0. */
 void sentence_init(struct sentence *s, char *text, size_t size);
-/* Understands %s, %c, %u, %d and %llu, each with an optional 0 and width, and %%. */
 void sentence_add(struct sentence *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -27,6 +23,8 @@ void sentence_add(struct sentence *s, const char *format, ...)
 const char *span_format(uint64_t ms, char text[SPAN_TEXT_SIZE]);
 /* The span from at_ms to now_ms; "0.00s" if at_ms is later, because two clocks differ. */
 const char *age_format(uint64_t now_ms, uint64_t at_ms, char text[SPAN_TEXT_SIZE]);
+/* "512B", "2.9K", "14G". */
+const char *size_format(uint64_t bytes, char text[SPAN_TEXT_SIZE]);
 /* "1 message is", "0 messages are". The text of COUNT() lives until the end of its block. */
 #define COUNT_TEXT_SIZE 128
 const char *count_format(uint64_t n, const char *one, const char *many, char text[COUNT_TEXT_SIZE]);

@@ -11,9 +11,10 @@
  * Each field first gets its default from the table. Then each line of the file sets its field. A
  * field without a default (NULL) is required.
  *
- * Failures are sentences that begin with "FILE:LINE: ": an unknown section or key (with a
- * suggestion), a value that does not parse or is out of range, a key that is set twice, a line that
- * is too long.
+ * The functions fail with INVALID, TOO_BIG or NO_MEMORY; those that read a file also with
+ * NOT_FOUND, PERMISSION or IO. Failures are sentences that begin with "FILE:LINE: ": an unknown
+ * section or key (with a suggestion), a value that does not parse or is out of range, a key that is
+ * set twice, a line that is too long.
  *
  * inih knows the syntax of the file. It is called through a pointer, because base/ uses only libc.
  * A line never continues on the next one. Comments begin with ; or # at the start of a line, or

@@ -1,5 +1,5 @@
-/* clusterctl: see ctl.c. */
-#include "ctl/ctl.h"
+/* clusterctl: see program.h. */
+#include "ctl/program.h"
 
 #include <signal.h>
 

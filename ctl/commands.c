@@ -1,5 +1,5 @@
-/* The table of commands, in the order in which --help shows them. */
-#include "ctl/commands.h"
+/* The table of commands, in the order in which `help all` shows them. */
+#include "ctl/cli/commands.h"
 
 #define PLANS_MAIL \
     .marks = LEADER | DANGER, .timeout_ms = 600000, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
@@ -15,14 +15,14 @@
 
 const struct noun nouns[] = {
     {"entry", "one entry of a shard's log",
-     "A shard records its changes in a log. Every copy of the shard applies the entries of this "
+     "A shard records its changes in a log. Every replica of the shard applies the entries of this "
      "log in the same order."},
     {"member", "replace, add and remove nodes",
      "The cluster goes on meanwhile. The nodes finish a change by themselves, also after a "
      "failure."},
     {"site", "a site that is away for a time",
      "A site is a data centre. Each node and each mail host belongs to one."},
-    {"shard", "add, change and remove shards",
+    {"shard", "add, change and remove shards, and choose their leaders",
      "A shard is a group of users whose record is kept together. One node leads it."},
     {"user", "which shard serves a user",
      "A shard is a group of users whose record is kept together. Each user belongs to one shard. "
@@ -56,7 +56,7 @@ const struct noun nouns[] = {
      "is unknown, clusterctl repeats the write until it is known. The write is carried out only "
      "once."},
     {"op", "long-running operations of the nodes",
-     "These commands only watch. An operation goes on whether you watch it or not."},
+     "The nodes begin and end these operations by themselves."},
     {"config", "settings of the whole cluster",
      "All nodes use these settings. A setting of the cluster overrides what the configuration file "
      "of a node says. Names, paths, addresses and certificates belong to one node and are only in "
@@ -70,6 +70,15 @@ const struct noun nouns[] = {
      "kind, the name and the role of its owner. These commands ask no node."},
 };
 const size_t nouns_n = sizeof(nouns) / sizeof(nouns[0]);
+
+const struct group daily[] = {
+    {"look",
+     {"status", "user show", "copy status", "lag", "explain", "events", "report lost-site"}},
+    {"move users", {"home show", "home set"}},
+    {"get mail back", {"held list", "held release", "copy restore", "copy repair", "store rejoin"}},
+    {"set up", {"init", "join", "copy check", "copy pair", "member replace", "config set"}},
+};
+const size_t daily_n = sizeof(daily) / sizeof(daily[0]);
 
 const struct command commands[] = {
     {.words = "status",
@@ -118,17 +127,17 @@ const struct command commands[] = {
      .examples = {{"shards", "all shards"}},
      .run = run_shards},
     {.words = "lag",
-     .summary = "how far each copy of each shard is behind",
+     .summary = "how far each replica of each shard is behind",
      .text = "The table has a row for each shard and a column for each node. It says how long ago "
-             "the copy had what the leader has now. A dash marks the leader, and ? stands for "
-             "what is not known. --eta adds a column: which copy will be too far behind first, "
-             "and when, judged by its trend. A copy that is down comes before all that are only "
+             "the replica had what the leader has now. A dash marks the leader, and ? stands for "
+             "what is not known. --eta adds a column: which replica will be too far behind first, "
+             "and when, judged by its trend. A replica that is down comes before all that are only "
              "behind. Below the table stands how much mail of each site is not copied yet.",
      .flags = {"max", "eta"},
      .marks = VIEW | TABLE,
-     .examples = {{"lag", "every copy"},
-                  {"lag --max 5s", "exit code 10 if a copy is further behind"},
-                  {"lag --eta", "which copy will be too far behind, and when"}},
+     .examples = {{"lag", "every replica"},
+                  {"lag --max 5s", "exit code 10 if a replica is further behind"},
+                  {"lag --eta", "which replica will be too far behind, and when"}},
      .run = run_lag},
     {.words = "explain",
      .summary = "why a node leads a shard, and which others could",
@@ -140,24 +149,15 @@ const struct command commands[] = {
      .marks = VIEW | TABLE,
      .examples = {{"explain mail-beijing", "who leads it, why, and who else could"}},
      .run = run_explain},
-    {.words = "top",
-     .summary = "what every shard does now, updated each second",
-     .text = "Shows the writes and reads per second, the time in which 99 of 100 recent writes "
-             "were answered, how long the leader's disk takes for a sync, and the copy that is "
-             "furthest behind. On a terminal it fills the screen: press s for the shards, e for "
-             "the events, and q to end. Elsewhere, or with --once, it prints one sample.",
-     .flags = {"once", "interval"},
-     .marks = VIEW | COMMAND_ENDLESS | TABLE,
-     .examples = {{"top", "until you press q"}, {"top --once -o json", "one sample for a program"}},
-     .run = run_top},
     {.words = "events",
      .summary = "what happened lately on all nodes, in order of time",
-     .text = "Each node remembers its last 1,024 events until it stops: new leaders and the "
-             "reasons, nodes lost and heard again, copies, checkpoints, disk space, feeds, starts "
-             "and stops. If several nodes saw the same event, it is shown once, as the first of "
-             "them saw it. The times are those of the nodes' clocks. mailquorum-messages(7) "
-             "explains the names. Without --since you see the last 24 hours.\n\n"
-             "--follow goes on until you stop it. With -o json it prints one event on each line.",
+     .text =
+         "Each node remembers its last 1,024 events until it stops: new leaders and the "
+         "reasons, nodes lost and heard again, snapshots, checkpoints, disk space, feeds, starts "
+         "and stops. If several nodes saw the same event, it is shown once, as the first of "
+         "them saw it. The times are those of the nodes' clocks. mailquorum-messages(7) "
+         "explains the names. Without --since you see the last 24 hours.\n\n"
+         "--follow goes on until you stop it. With -o json it prints one event on each line.",
      .flags = {"since", "limit", "follow"},
      .marks = COMMAND_ENDLESS,
      .exits = {EXIT_DEGRADED},
@@ -165,19 +165,171 @@ const struct command commands[] = {
                   {"events --follow -o ndjson", "for a program that watches"}},
      .run = run_events},
     {.words = "verify",
-     .summary = "check that all copies of each shard are equal",
-     .text = "Every copy of a shard reports its digest (a check sum of its state) at the same "
-             "point of the log. With --deep each copy also computes the digest anew from "
-             "everything that it stores, which finds damage on a disk. A copy that does not "
+     .summary = "check that all replicas of each shard are equal",
+     .text = "Every replica of a shard reports its digest (a check sum of its state) at the same "
+             "point of the log. With --deep each replica also computes the digest anew from "
+             "everything in its database, which finds damage on a disk. A replica that does not "
              "answer is shown as not verified. This does not mean that it is good.",
      .flags = {"deep"},
      .marks = LEADER | TABLE,
      .timeout_ms = 600000,
      .exits = {EXIT_DEGRADED, EXIT_CRITICAL, EXIT_NO_QUORUM},
-     .examples = {{"verify", "takes a moment"},
-                  {"verify --deep", "reads everything that is stored"}},
+     .examples = {{"verify", "takes a moment"}, {"verify --deep", "reads every database whole"}},
      .run = run_verify},
-    {.words = "switchover",
+    {.words = "entry skip",
+     .summary = "skip a log entry that no replica of the shard can apply",
+     .text =
+         "A shard stops before an entry that no replica can apply. You can still read everything "
+         "from before the entry, but writes are refused. First look for a release that can "
+         "apply the entry, because then nothing is lost.\n\n"
+         "A skip loses the commands of this one entry. Their senders were told that the "
+         "outcome is unknown. The plan names each command and its sender. Stop a sender that "
+         "repeats its command, or the shard stops again.\n\n"
+         "The skip is refused unless the leader has stopped before exactly this entry, a "
+         "majority answers, and no replica that answers is past the entry.",
+     .args = "SHARD INDEX",
+     .marks = LEADER | DANGER,
+     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
+     .examples = {{"entry skip mail-beijing 4711 --plan",
+                   "what the entry is, and what would be lost"},
+                  {"entry skip mail-beijing 4711 --apply 7c1e --reason INC-12",
+                   "carry out this plan"}},
+     .run = run_entry_skip},
+    {.words = "member add",
+     .summary = "add a node",
+     .text =
+         "Run this where the CA is. It writes NAME.join, with the address, certificate and keys "
+         "of the node. Run clusterctl join NAME.join on the new machine. The node then fetches "
+         "each shard, and votes when it has caught up. A standby does not vote.",
+     .args = "NAME",
+     .flags = {"site", "address", "role", "ca", "out", "log-key"},
+     PLANS_LAYOUT,
+     .examples = {{"member add bj2 --site beijing --address bj2.example.org:7410 --ca ca --plan",
+                   "what would happen"}},
+     .run = run_member_add},
+    {.words = "member replace",
+     .summary = "replace a node that has lost its disk or its machine",
+     .text = "A node that runs with an empty data directory needs nothing else. It keeps its "
+             "certificate, and fetches all data again.\n\nFor a new machine give --ca. The command "
+             "then revokes the old certificate and writes a file for clusterctl join. With --name "
+             "the new node gets another name, and the old one works until the new one votes.",
+     .args = "NODE",
+     .flags = {"ca", "out", "address", "name", "log-key", "no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"member replace bj1 --confirm bj1 --reason disk",
+                   "bj1 is back with an empty disk"},
+                  {"member replace wit1 --ca ca --address w2.example.org:7410 --plan",
+                   "the witness gets another machine"}},
+     .run = run_member_replace},
+    {.words = "member promote",
+     .summary = "make a standby a data node that votes",
+     .text = "The node gets its vote in each shard when it has caught up there.",
+     .args = "NODE",
+     .flags = {"no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"member promote bj3 --plan", "what would happen"}},
+     .run = run_member_promote},
+    {.words = "member move",
+     .summary = "give a node another address",
+     .text = "The node keeps its data and its certificate. Stop it, run this, and start it at the "
+             "new address.",
+     .args = "NODE",
+     .flags = {"address", "no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"member move bj1 --address 10.1.0.7:7410 --plan", "what would happen"}},
+     .run = run_member_move},
+    {.words = "member remove",
+     .summary = "remove a node",
+     .text =
+         "The node hands its shards over, loses its votes, and stops. The others then refuse its"
+         " certificate. Its disk is not touched.",
+     .args = "NODE",
+     .flags = {"no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"member remove bj2 --plan", "what would happen"}},
+     .run = run_member_remove},
+    {.words = "member abort",
+     .summary = "take back the change that is under way",
+     .text = "A node that is being added leaves again, and a node that is leaving stays.",
+     .flags = {"no-wait"},
+     .marks = LEADER | COMMAND_ENDLESS,
+     .examples = {{"member abort", "the new machine will not come"}},
+     .run = run_member_abort},
+    {.words = "member watch",
+     .summary = "follow the change that is under way",
+     .text = "It prints each step, and ends when no node is joining or leaving. The change goes on "
+             "if you end this command.",
+     .marks = LEADER | COMMAND_ENDLESS,
+     .examples = {{"member watch --timeout 1h", "give up after an hour"}},
+     .run = run_member_watch},
+    {.words = "join",
+     .summary = "make this machine a node of a running cluster",
+     .text =
+         "FILE comes from member add or member replace. The command writes the files of the node"
+         " into /etc/mailquorum and starts mailquorumd. With --out it only writes them there. A "
+         "mailquorumd.conf that exists is kept.",
+     .args = "FILE",
+     .flags = {"out"},
+     .marks = OFFLINE,
+     .examples = {{"join bj2.join", "as root, after installing the package mailquorumd"}},
+     .run = run_join},
+    {.words = "drain",
+     .summary = "let a node lead no shard for a time",
+     .text = "Use it before work on the machine. The node still votes, and leads only if no other "
+             "node can. This ends after 4 hours, or after --for. Status warns half an hour before.",
+     .args = "NODE",
+     .flags = {"for", "no-wait"},
+     .marks = LEADER | COMMAND_ENDLESS,
+     .examples = {{"drain bj1 --for 2h", "bj1 hands its shards over"}},
+     .run = run_drain},
+    {.words = "undrain",
+     .summary = "let a drained node lead again",
+     .text = "Shards that prefer its site go back there by themselves.",
+     .args = "NODE",
+     .flags = {"no-wait"},
+     .marks = LEADER | COMMAND_ENDLESS,
+     .examples = {{"undrain bj1", "the work is done"}},
+     .run = run_undrain},
+    {.words = "site suspend",
+     .summary = "take the votes from a site for a time",
+     .text =
+         "Use it for a site that will be away, or is away. Of five voters three are left, so one"
+         " more may fail. This ends after 3 days, or after --for. Status warns half an hour "
+         "before.",
+     .args = "SITE",
+     .flags = {"for", "no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"site suspend beijing --for 60h --plan", "no power over the weekend"}},
+     .run = run_site_suspend},
+    {.words = "site resume",
+     .summary = "give a suspended site its votes back",
+     .text = "Each node votes again when it has caught up.",
+     .args = "SITE",
+     .flags = {"no-wait"},
+     .marks = LEADER | COMMAND_ENDLESS,
+     .examples = {{"site resume beijing", "the power is back"}},
+     .run = run_site_resume},
+    {.words = "shard add",
+     .summary = "add a shard",
+     .text = "All nodes are its members. It gets new users by the setting users.shard, and others "
+             "with user move.",
+     .args = "NAME",
+     .flags = {"site", "durability", "no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"shard add mail-2 --site beijing --plan", "what would happen"}},
+     .run = run_shard_add},
+    {.words = "shard set",
+     .summary = "change the preferred site or the durability of a shard",
+     .text =
+         "With cross-site, the default, the answer to a write waits until two sites have it. If "
+         "the second site is silent for 3 seconds, the shard goes on without it, and status says"
+         " so.",
+     .args = "SHARD",
+     .flags = {"site", "durability", "no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"shard set mail-beijing --durability majority --plan", "what would happen"}},
+     .run = run_shard_set},
+    {.words = "shard lead",
      .summary = "let another node lead a shard, without losing a write",
      .text = "The plan shows the effect, how long writes wait, each condition and whether it "
              "holds, how to undo it, and a hash. --apply with this hash carries the plan out. It "
@@ -187,30 +339,19 @@ const struct command commands[] = {
      .flags = {"to"},
      .marks = LEADER | DANGER,
      .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED, EXIT_CRITICAL},
-     .examples = {{"switchover mail-beijing --to sh1 --plan", "what would happen"},
-                  {"switchover mail-beijing --apply 7c1e --reason CHG-88", "carry out this plan"},
-                  {"switchover mail-beijing --to sh1 --confirm mail-beijing --reason CHG-88",
+     .examples = {{"shard lead mail-beijing --to sh1 --plan", "what would happen"},
+                  {"shard lead mail-beijing --apply 7c1e --reason CHG-88", "carry out this plan"},
+                  {"shard lead mail-beijing --to sh1 --confirm mail-beijing --reason CHG-88",
                    "both in one step"}},
-     .run = run_switchover},
-    {.words = "entry skip",
-     .summary = "skip a log entry that no copy of the shard can apply",
-     .text = "A shard stops before an entry that no copy can apply. You can still read everything "
-             "from before the entry, but writes are refused. First look for a release that can "
-             "apply the entry, because then nothing is lost.\n\n"
-             "A skip loses the commands of this one entry. Their senders were told that the "
-             "outcome is unknown. The plan names each command and its sender. Stop a sender that "
-             "repeats its command, or the shard stops again.\n\n"
-             "The skip is refused unless the leader has stopped before exactly this entry, a "
-             "majority answers, and no copy that answers is past the entry.",
-     .args = "SHARD INDEX",
-     .marks = LEADER | DANGER,
-     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
-     .examples = {{"entry skip mail-beijing 4711 --plan",
-                   "what the entry is, and what would be lost"},
-                  {"entry skip mail-beijing 4711 --apply 7c1e --reason INC-12",
-                   "carry out this plan"}},
-     .run = run_entry_skip},
-#include "ctl/commands_layout.inc"
+     .run = run_shard_lead},
+    {.words = "shard remove",
+     .summary = "remove a shard without users",
+     .text = "Move its users away first. Mail queues get another shard by themselves.",
+     .args = "SHARD",
+     .flags = {"no-wait"},
+     PLANS_LAYOUT,
+     .examples = {{"shard remove mail-2 --plan", "what would happen"}},
+     .run = run_shard_remove},
     {.words = "user list",
      .summary = "all users, and which shard serves each",
      .text = "With PATTERN only those that match it, as in a shell: * and ? stand for other "
@@ -338,7 +479,7 @@ const struct command commands[] = {
     {.words = "store forget",
      .summary = "remove a retired mail store from the record",
      .text = "Use this when you have taken a mail store out of service or renamed it. Until then "
-             "its messages count as copies, and its name takes one of the places that a shard has "
+             "its messages count as copies, and its name takes one of the slots that a shard has "
              "for stores. It is refused while the cluster still hears of the store: stop the "
              "feeds of the store, wait 10 minutes, and try again.\n\n"
              "Messages that only this store had are then recorded nowhere. So save the report "
@@ -483,7 +624,7 @@ const struct command commands[] = {
      .summary = "the deletions that wait for you",
      .text = "Shows the mailboxes whose messages are missing in their mail store. The store does "
              "not count as having them, in no report.\n\n"
-             "If the mail is still on the disk, mend the mail server. Its feed reports the mail "
+             "If the mail is still on the disk, repair the mail server. Its feed reports the mail "
              "again, and nothing is held any more.",
      .args = "[USER]",
      .flags = {"store"},
@@ -572,6 +713,7 @@ const struct command commands[] = {
      .text = "Prints the value and nothing else, so that a script can use it.",
      .args = "NAMESPACE KEY",
      .flags = {"user"},
+     .marks = HIDDEN,
      .examples = {{"dict get prefs greeting --user anna", "anna's entry"}},
      .run = run_dict_get},
     {.words = "dict set",
@@ -581,7 +723,7 @@ const struct command commands[] = {
              "secrets, because every user of a machine can see the arguments of its commands.",
      .args = "NAMESPACE KEY VALUE",
      .flags = {"user", "ttl"},
-     .marks = LEADER,
+     .marks = LEADER | HIDDEN,
      .examples = {{"dict set prefs greeting hello --user anna --ttl 1h", "for an hour"},
                   {"dict set priv token - --user anna", "a secret, from standard input"}},
      .run = run_dict_set},
@@ -590,7 +732,7 @@ const struct command commands[] = {
      .text = "Succeeds also when there is no such entry.",
      .args = "NAMESPACE KEY",
      .flags = {"user"},
-     .marks = LEADER,
+     .marks = LEADER | HIDDEN,
      .examples = {{"dict unset prefs greeting --user anna", "remove it"}},
      .run = run_dict_unset},
     {.words = "dict inc",
@@ -599,31 +741,18 @@ const struct command commands[] = {
              "be negative.",
      .args = "NAMESPACE KEY DELTA",
      .flags = {"user"},
-     .marks = LEADER,
+     .marks = LEADER | HIDDEN,
      .examples = {{"dict inc quota messages -3 --user anna", "three fewer"}},
      .run = run_dict_inc},
     {.words = "op list",
      .summary = "long-running operations of the nodes",
-     .text = "Shows copies, checkpoints and verifications: how far each one is, how fast it is, "
+     .text = "Shows snapshots, checkpoints and verifications: how far each one is, how fast it is, "
              "how long it will still take, and what it waits for. An operation that has not moved "
              "for 30 s is marked STALLED. Operations that have ended stay in the list for a "
              "while.",
      .exits = {EXIT_DEGRADED},
      .examples = {{"op list", "all nodes"}},
      .run = run_op_list},
-    {.words = "op watch",
-     .summary = "follow an operation until it ends",
-     .text = "Follows one operation or, without a name, all that run. Progress goes to standard "
-             "error. Ctrl-C and --timeout end only the watching: the operation goes on, and the "
-             "exit code is 24. The exit code is also 24 when nobody can say how the operation "
-             "ended, because its node has not answered for 10 s or has restarted. When an "
-             "operation fails, the exit code is that of its failure.",
-     .exits = {EXIT_DEGRADED, EXIT_CRITICAL},
-     .args = "[OP]",
-     .marks = COMMAND_ENDLESS,
-     .examples = {{"op watch sh2-3", "until it has ended"},
-                  {"op watch --timeout 30s", "for at most 30 seconds"}},
-     .run = run_op_watch},
     {.words = "config get",
      .summary = "the cluster's settings, who changed them and why",
      .text = "Shows all settings, or one. A setting without a value is not set for the cluster: "
@@ -656,7 +785,7 @@ const struct command commands[] = {
     {.words = "init",
      .summary = "make the certificates and configurations of a new cluster",
      .text = "Reads a topology file, which describes the nodes, sites and shards that you want. "
-             "From it the command makes the founding file, a CA (unless --ca names one), and a "
+             "From it the command makes the bootstrap file, a CA (unless --ca names one), and a "
              "certificate and a configuration for each node, mail host and operator. The "
              "directory must be new or empty, because no file is ever overwritten. The command "
              "starts nothing: copy each directory to its machine and start mailquorumd there.",
@@ -705,7 +834,7 @@ const struct command commands[] = {
      .run = run_cert_ca_init},
     {.words = "cert issue",
      .summary = "issue a certificate",
-     .text = "Makes NAME.crt and NAME.key for a node (its name is in the founding file), for an "
+     .text = "Makes NAME.crt and NAME.key for a node (its name is in the bootstrap file), for an "
              "operator with a role, or for a mail host with its site and its mail store. A "
              "certificate is good only for what it names: a mail host may report its own store "
              "and its own queue, and no other.",

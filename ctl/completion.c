@@ -2,20 +2,20 @@
  * names and waits 300 ms at most. Without an answer it offers the names in the configuration. */
 #include <string.h>
 
-#include "ctl/complete.h"
-#include "ctl/ctl.h"
-#include "ctl/time_limit.h"
+#include "ctl/cli/complete.h"
+#include "ctl/client/ctl.h"
+#include "ctl/cli/time_limit.h"
 
 #define LIVE_MS_MAX 300
 #define HARD_MS_MAX 1000 /* with a resolver that blocks: then nothing is offered */
 
-enum exit_code run_completion(struct ctl *c)
+enum status run_completion(struct ctl *c)
 {
     struct error e = {0};
     if (complete_script(c->arguments.args[0], c->out, &e) != OK) {
         return ctl_usage(c, "%s", e.text);
     }
-    return EXIT_HEALTHY;
+    return OK;
 }
 
 static void configured_names(const struct ctl *c,
@@ -32,19 +32,18 @@ static void configured_names(const struct ctl *c,
     }
 }
 
-static const Mq__Founding *live(struct ctl *c)
+static const Mq__Layout *live(struct ctl *c)
 {
-    const Mq__Founding *f = NULL;
-    enum exit_code code;
+    const Mq__Layout *f = NULL;
     time_limit_start(HARD_MS_MAX, EXIT_TIMED_OUT, "");
     c->deadline_at_ms = caller_now_ms() + LIVE_MS_MAX;
-    if (c->caller == NULL && ctl_connect(c) != EXIT_HEALTHY) {
+    if (c->caller == NULL && ctl_connect(c) != OK) {
         return NULL;
     }
-    return ctl_founding(c, &f, &code) == OK ? f : NULL;
+    return ctl_layout(c, &f) == OK ? f : NULL;
 }
 
-static bool first_of_site(const Mq__Founding *f, size_t i)
+static bool first_of_site(const Mq__Layout *f, size_t i)
 {
     for (size_t j = 0; j < i; j++) {
         if (strcmp(f->nodes[j]->site, f->nodes[i]->site) == 0) {
@@ -58,7 +57,7 @@ static void list(void *arg, enum complete_kind kind,
                  void (*each)(void *each_arg, const char *name, const char *says), void *each_arg)
 {
     struct ctl *c = arg;
-    const Mq__Founding *f = live(c);
+    const Mq__Layout *f = live(c);
     if (f == NULL) {
         if (kind == COMPLETE_NODES) {
             configured_names(c, each, each_arg);
@@ -89,20 +88,10 @@ static void take_config(struct ctl *c)
     }
 }
 
-enum exit_code run_complete(struct ctl *c)
+enum status run_complete(struct ctl *c)
 {
-    FILE *err = c->err;
-    FILE *null = fopen("/dev/null", "w");
     struct complete_names names = {.arg = c, .list = list};
-    if (null != NULL) {
-        c->err = null; /* nothing but candidates may come out */
-    }
-    c->arguments.options.output = OUTPUT_TABLE;
     take_config(c);
     complete(c->arguments.args, c->arguments.args_n, &names, c->out);
-    c->err = err;
-    if (null != NULL) {
-        fclose(null);
-    }
-    return EXIT_HEALTHY;
+    return OK;
 }

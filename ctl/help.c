@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "ctl/paragraph.h"
+#include "ctl/output/paragraph.h"
 
 #define LEFT 38 /* column of the texts */
 
@@ -107,6 +107,24 @@ static void noun_help(const struct noun *noun, FILE *out)
     fprintf(out, "\nclusterctl help %s VERB explains one of them.\n", noun->name);
 }
 
+static void daily_help(FILE *out)
+{
+    fprintf(out, "clusterctl COMMAND [arguments] [flags]\n");
+    for (const struct group *g = daily; g < daily + daily_n; g++) {
+        fprintf(out, "\n%s:\n", g->name);
+        for (size_t k = 0; k < GROUP_COMMANDS_MAX && g->words[k] != NULL; k++) {
+            for (size_t i = 0; i < commands_n; i++) {
+                if (strcmp(commands[i].words, g->words[k]) == 0) {
+                    line_of(&commands[i], out);
+                }
+            }
+        }
+    }
+    fprintf(out,
+            "\nclusterctl help COMMAND explains one command.\n"
+            "clusterctl help all shows all commands, the flags and the exit codes.\n");
+}
+
 static void tool_help(FILE *out)
 {
     fprintf(out, "clusterctl COMMAND [arguments] [flags]\n\n");
@@ -127,13 +145,15 @@ static void tool_help(FILE *out)
     }
 }
 
-void help_print(const struct command *command, const struct noun *noun, FILE *out)
+void help_print(const struct command *command, const struct noun *noun, bool all, FILE *out)
 {
     if (command != NULL) {
         command_help(command, out);
     } else if (noun != NULL) {
         noun_help(noun, out);
-    } else {
+    } else if (all) {
         tool_help(out);
+    } else {
+        daily_help(out);
     }
 }

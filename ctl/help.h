@@ -4,10 +4,10 @@
 
 #include <stdio.h>
 
-#include "ctl/commands.h"
+#include "ctl/cli/commands.h"
 
-/* Both NULL: of the tool. */
-void help_print(const struct command *command, const struct noun *noun, FILE *out);
+/* With neither a command nor a noun it lists the daily commands, or all. */
+void help_print(const struct command *command, const struct noun *noun, bool all, FILE *out);
 /* "-o, --output table|json", without the text. */
 #define FLAG_TEXT_SIZE 80
 const char *flag_format(const struct option_row *row, char text[FLAG_TEXT_SIZE]);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/man_page.h"
-#include "ctl/ctl.h"
+#include "ctl/client/ctl.h"
 #include "ctl/help.h"
 
 #define VERSION_TEXT "Mailquorum " CTL_VERSION
@@ -146,7 +146,7 @@ static void tool_page(FILE *out)
               "show and change the state of a Mailquorum cluster");
     man_section(out, "SYNOPSIS");
     man_code(out, "clusterctl COMMAND [arguments] [flags]");
-    man_code(out, "clusterctl help [COMMAND]");
+    man_code(out, "clusterctl help [COMMAND|all]");
     man_code(out, "clusterctl --version");
     man_section(out, "DESCRIPTION");
     man_text(out,
@@ -156,8 +156,8 @@ static void tool_page(FILE *out)
              "are never shown instead.");
     man_text(out,
              "Flags may stand anywhere on the line. Long flags are never abbreviated. clusterctl "
-             "never asks a question: a dangerous command needs --apply or --confirm on the line, "
-             "and is refused with exit code 22 without them.");
+             "asks a question only at a terminal. Elsewhere a dangerous command needs --apply or "
+             "--confirm, and is refused with exit code 22 without them.");
     man_text(out, COMMAND_WORDS_TEXT);
     tool_rows(out);
     man_section(out, "OUTPUT");
@@ -226,7 +226,7 @@ static void print_file_page(const char *noun, FILE *out)
     file_page(out);
 }
 
-enum exit_code run_man(struct ctl *c)
+enum status run_man(struct ctl *c)
 {
     bool good = write_page(c, "clusterctl", 1, manual_print, NULL) &&
                 write_page(c, "clusterctl.conf", 5, print_file_page, NULL);
@@ -239,5 +239,5 @@ enum exit_code run_man(struct ctl *c)
             good = write_page(c, name, 1, manual_print, noun);
         }
     }
-    return good ? EXIT_HEALTHY : EXIT_BUG;
+    return good ? OK : c->error.status;
 }

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "ctl/commands.h"
+#include "ctl/cli/commands.h"
 
 /* noun NULL: of the tool. Else the first word of some command's words. */
 void manual_print(const char *noun, FILE *out);

@@ -37,8 +37,10 @@ make_image() {
     echo "base-image: making $image ($codename), about a minute"
     mmdebstrap --quiet --variant=apt --include=ca-certificates \
         --aptopt='APT::Install-Recommends "false"' --dpkgopt='path-exclude=/usr/share/man/*' \
-        --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
-        "$codename" "$tar" "$TMP/$version.list" || die "mmdebstrap failed for $codename: does the mirror carry it?"
+        --dpkgopt='path-exclude=/usr/share/doc/*' \
+        --dpkgopt='path-include=/usr/share/doc/*/copyright' \
+        "$codename" "$tar" "$TMP/$version.list" ||
+        die "mmdebstrap failed for $codename: does the mirror carry it?"
     docker import --change 'CMD ["/bin/bash"]' "$tar" "$image" >/dev/null
     rm -f "$tar"
     echo "base-image: $image made"

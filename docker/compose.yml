@@ -19,7 +19,7 @@ x-node: &node
   restart: unless-stopped
   dns_opt: &dns ["timeout:1", "attempts:1"]
   depends_on:
-    found: {condition: service_completed_successfully}
+    bootstrap: {condition: service_completed_successfully}
 
 x-link: &link
   image: mailquorum-lab:${MAILQUORUM_TAG:-local}
@@ -38,10 +38,10 @@ x-mail: &mail
   dns_opt: *dns
 
 services:
-  # Founds the cluster, once: certificates, founding file and configurations, each machine's into its own volume.
-  found:
+  # Bootstraps the cluster, once: certificates, bootstrap file and configurations, each machine's into its own volume.
+  bootstrap:
     image: mailquorum-lab:${MAILQUORUM_TAG:-local}
-    command: [lab-found]
+    command: [lab-bootstrap]
     user: "0:0"
     network_mode: none
     read_only: true
@@ -87,7 +87,7 @@ services:
       - dovecot-beijing:/run/dovecot
       - queue-beijing:/var/spool/postfix
     depends_on:
-      found: {condition: service_completed_successfully}
+      bootstrap: {condition: service_completed_successfully}
 
   # ---- shanghai ----
   sh1:
@@ -118,7 +118,7 @@ services:
       - dovecot-shanghai:/run/dovecot
       - queue-shanghai:/var/spool/postfix
     depends_on:
-      found: {condition: service_completed_successfully}
+      bootstrap: {condition: service_completed_successfully}
 
   # ---- the third place ----
   wit1:
@@ -154,7 +154,7 @@ services:
     restart: unless-stopped
     dns_opt: *dns
     depends_on:
-      found: {condition: service_completed_successfully}
+      bootstrap: {condition: service_completed_successfully}
 
 networks:
   beijing: {internal: true}

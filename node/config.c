@@ -16,7 +16,7 @@
 
 static const struct setting table[] = {
     SETTING_STRING("node", "name", struct config, name, NULL,
-                   "name of this node, as the founding file and its certificate have it"),
+                   "name of this node, as the bootstrap file and its certificate have it"),
     SETTING_STRING("node", "data_directory", struct config, data_directory, NULL,
                    "directory for the data of this node; an absolute path that no other node uses"),
     SETTING_STRING("node", "listen", struct config, listen, NULL,
@@ -25,7 +25,7 @@ static const struct setting table[] = {
                    "unix socket for programs on this machine; empty: none"),
     SETTING_STRING("node", "notify_command", struct config, notify_command, "",
                    "program that gets each new severity and the sentence of status as its two "
-                   "arguments; it needs socket, and clusterctl on this machine"),
+                   "arguments"),
     SETTING_STRING("tls", "ca", struct config, ca, NULL, "certificate of the cluster's CA (PEM)"),
     SETTING_STRING("tls", "certificate", struct config, certificate, NULL,
                    "this node's certificate (PEM)"),
@@ -34,8 +34,8 @@ static const struct setting table[] = {
     SETTING_STRING("tls", "revoked", struct config, revoked, "",
                    "file with the serial numbers of revoked certificates, in hex, one on each "
                    "line; empty: none"),
-    SETTING_STRING("cluster", "founding", struct config, founding, NULL,
-                   "the founding file made by clusterctl init"),
+    SETTING_STRING("cluster", "bootstrap", struct config, bootstrap_file, NULL,
+                   "the bootstrap file made by clusterctl init"),
     SETTING_INTEGER("limits", "connections_max", struct config, connections_max, "1000", 8, 60000,
                     "most client connections at the same time; the last 32 are for administrators"),
     SETTING_INTEGER("limits", "connections_per_certificate_max", struct config,
@@ -71,7 +71,7 @@ static const struct setting table[] = {
     SETTING_DURATION("raft", "checkpoint_interval", struct config, checkpoint_interval_ms, "5s",
                      100, 3600000, "save the state (a checkpoint) at least this often"),
     SETTING_DURATION("raft", "commit_interval", struct config, commit_interval_ms, "25ms", 1, 1000,
-                     "how long changes may wait before they are committed to the store; a read "
+                     "how long changes may wait before they are committed to the database; a read "
                      "does not wait so long"),
     SETTING_BYTES("raft", "pending_bytes", struct config, pending_bytes, "32MB", 2 * MIB, 4 * GIB,
                   "most bytes of changes of one shard that are accepted and not yet applied"),
@@ -84,7 +84,7 @@ static const struct setting table[] = {
                    "file with the key that encrypts the log of mail shards, so that a witness "
                    "cannot read it; data and standby nodes have the same file, a witness has none"),
     SETTING_BYTES("storage", "map_bytes", struct config, map_bytes, "256GB", 256 * MIB, 4 * TIB,
-                  "largest size of the store of one shard"),
+                  "largest size of the database of one shard"),
     SETTING_BYTES("storage", "reserve_bytes", struct config, reserve_bytes, "64MB", MIB, TIB,
                   "disk space that is always left free; writes are refused before they use it"),
     SETTING_CHOICE("log", "level", struct config, log_level, "info", "debug|info|warn|error",
@@ -105,9 +105,6 @@ static enum status check(const char *file, const struct config *c, struct error 
         return error_set(e, STATUS_INVALID,
                          "%s: [node] data_directory = %s must be an absolute path", file,
                          c->data_directory);
-    }
-    if (c->notify_command[0] != '\0' && c->socket[0] == '\0') {
-        return error_set(e, STATUS_INVALID, "%s: [node] notify_command needs [node] socket", file);
     }
     if (c->heartbeat_ms * 3 > c->election_timeout_ms) {
         return error_set(e, STATUS_INVALID,

@@ -20,7 +20,7 @@ struct config {
     char notify_command[CONFIG_PATH_MAX]; /* empty: none */
     char ca[CONFIG_PATH_MAX], certificate[CONFIG_PATH_MAX], key[CONFIG_PATH_MAX];
     char revoked[CONFIG_PATH_MAX]; /* empty: none */
-    char founding[CONFIG_PATH_MAX];
+    char bootstrap_file[CONFIG_PATH_MAX];
     char log_key[CONFIG_PATH_MAX]; /* empty: none */
     uint64_t connections_max, connections_per_certificate_max;
     uint64_t client_bytes_max, client_requests_max, node_bytes_max, node_requests_max;
@@ -32,6 +32,7 @@ struct config {
     int log_level;
 };
 
+/* Errors: INVALID, and those of settings_load_file(). */
 enum status config_load(const char *file, struct config *out_c, struct error *e);
 void config_print_example(FILE *out);
 struct setting;

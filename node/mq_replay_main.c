@@ -1,6 +1,6 @@
 /* mq-replay DIR [--log-key FILE] [--to INDEX] [--commands] [--keep]: applies the log of a stopped
  * node to the checkpoints of its shards and prints, for each shard, the index it reaches, the
- * running digest, and the digest recomputed from every pair. --commands also prints a line for each
+ * running digest, and the digest recomputed from every row. --commands also prints a line for each
  * command: its kind, and the certificate that asked for it.
  *
  * The tool changes nothing in DIR. It first makes sparse copies of the log and the shards in a
@@ -10,7 +10,7 @@
  * --to stops at an index, so that nodes which stopped at different places can be compared. The
  * entries at the very end may not be committed.
  *
- * Exit codes: 0 all shards were replayed and every pair is right, 1 a shard is damaged or differs,
+ * Exit codes: 0 all shards were replayed and every row is right, 1 a shard is damaged or differs,
  * 2 wrong usage or no access. */
 #include <dirent.h>
 #include <errno.h>
@@ -255,7 +255,7 @@ static void print_hex(ProtobufCBinaryData d)
     }
 }
 
-/* Prints the line of the shard; false when the pairs are not what the digest says. */
+/* Prints the line of the shard; false when the rows are not what the digest says. */
 static bool print_digests(struct replica *replica, shard_id shard)
 {
     struct buffer out;

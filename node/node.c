@@ -1,5 +1,5 @@
 /* Building up: files -> certificate -> data directory -> loop and threads -> log recovery
- * (host_open) -> listeners -> links; then the shards, at once or when the cluster is founded.
+ * (host_open) -> listeners -> links; then the shards, at once or when the cluster is bootstrapped.
  * Taking down is the reverse, after host_stop has handed leaderships over. */
 #include "node/node.h"
 
@@ -9,10 +9,10 @@
 
 #include "base/log_line.h"
 #include "node/admin/assigner.h"
-#include "node/net/copy_link.h"
-#include "node/net/copy_session.h"
+#include "node/net/snapshot_link.h"
+#include "node/net/snapshot_session.h"
 #include "node/net/greeting.h"
-#include "node/notify.h"
+#include "proto/net/notify.h"
 #include "node/request/client_session.h"
 #include "node/request/feed_relay.h"
 #include "node/request/forward.h"
@@ -47,39 +47,40 @@ static void on_applied(void *arg, struct shard *s, uint64_t index)
     (void)index;
     if (shard_get_id(s) == SHARD_DIRECTORY) {
         cluster_config_applied(&n->cluster_config);
-        n->layout.current = false;
+        n->layout_watch.current = false;
     }
 }
 
-static enum status on_copy_dial(void *arg, struct copy_fetch *f)
+static enum status on_snapshot_dial(void *arg, struct snapshot_fetch *f)
 {
-    return copy_link_dial(&((struct node *)arg)->links, f);
+    return snapshot_link_dial(&((struct node *)arg)->links, f);
 }
 
-static void on_copy_hang_up(void *arg, struct copy_fetch *f)
-{
-    (void)arg;
-    copy_link_hang_up(f);
-}
-
-static void on_copy_resume(void *arg, struct copy_fetch *f)
+static void on_snapshot_hang_up(void *arg, struct snapshot_fetch *f)
 {
     (void)arg;
-    copy_link_resume(f);
+    snapshot_link_hang_up(f);
 }
 
-static void on_copy_send(void *arg, struct copy_source *c, struct block *frame)
+static void on_snapshot_resume(void *arg, struct snapshot_fetch *f)
+{
+    (void)arg;
+    snapshot_link_resume(f);
+}
+
+static void on_snapshot_send(void *arg, struct snapshot_source *c, struct block *frame)
 {
     struct node *n = arg;
-    struct session *s = copy_session_find(&n->listener, c);
-    if (s != NULL && copy_session_send(s, frame)) {
-        audit_copy(&n->service.audit, &s->identity, s->connection.address, copy_source_shard(c));
+    struct session *s = snapshot_session_find(&n->listener, c);
+    if (s != NULL && snapshot_session_send(s, frame)) {
+        audit_snapshot(&n->service.audit, &s->identity, s->connection.address,
+                       snapshot_source_shard(c));
     }
 }
 
-static void on_copy_end(void *arg, struct copy_source *c)
+static void on_snapshot_end(void *arg, struct snapshot_source *c)
 {
-    struct session *s = copy_session_find(&((struct node *)arg)->listener, c);
+    struct session *s = snapshot_session_find(&((struct node *)arg)->listener, c);
     if (s != NULL) {
         connection_finish(&s->connection, OK, "finished");
     }
@@ -101,7 +102,7 @@ static void on_link_down(void *arg, node_id to, enum channel channel)
 
 static void on_greeted(void *arg, const struct greeting *g)
 {
-    founder_heard(&((struct node *)arg)->founder, g->node, g->blank, g->acquainted);
+    bootstrap_heard(&((struct node *)arg)->bootstrap, g->node, g->blank, g->acquainted);
 }
 
 static enum status on_answered(void *arg, node_id from, const struct frame *f)
@@ -124,12 +125,12 @@ static const struct link_ops link_operations = {.up = on_link_up,
 /* ---- a new layout ---- */
 
 /* A removed node gets no more log, so this is its only chance to hear of it. */
-static void on_layout(void *arg, const struct founding *before)
+static void on_layout(void *arg, const struct layout *before)
 {
     struct node *n = arg;
     for (uint32_t i = 0; i < before->nodes_n; i++) {
-        const struct founding_node *was = &before->nodes[i];
-        const struct founding_node *is = founding_find_node(&n->founding, was->node);
+        const struct layout_node *was = &before->nodes[i];
+        const struct layout_node *is = layout_find_node(&n->layout, was->node);
         link_send_layout(links_find(&n->links, was->node));
         if (is == NULL || is->joined != was->joined) {
             listener_drop_peer(&n->listener, was->node, 0);
@@ -140,7 +141,7 @@ static void on_layout(void *arg, const struct founding *before)
         self_fail(&n->self, STATUS_NO_MEMORY, "MQ-MEMORY", "out of memory for a new node");
     }
     shards_follow(&n->shards);
-    founder_start(&n->founder);
+    bootstrap_start(&n->bootstrap);
 }
 
 /* ---- what the loop wants of us ---- */
@@ -178,7 +179,8 @@ static void tell_systemd(struct node *n, uint64_t now_ms)
         leads += n->shards.by_id[i].leads;
     }
     notify_send("STATUS=%s; %u of %u peers connected; leads %u shards",
-                n->data.founded ? "running" : n->founder.text, up, n->founding.nodes_n - 1, leads);
+                n->data.bootstrapped ? "running" : n->bootstrap.text, up, n->layout.nodes_n - 1,
+                leads);
 }
 
 /* Its leaderships went to others long before. A process that cannot write gets no more watchdog
@@ -211,9 +213,9 @@ static void on_tick(void *arg, uint64_t now_ms)
     links_tick(&n->links, now_ms);
     own_view_tick(&n->own_view, now_ms);
     holdings_tick(&n->holdings, now_ms);
-    founder_tick(&n->founder, now_ms);
+    bootstrap_tick(&n->bootstrap, now_ms);
     shards_tick(&n->shards);
-    layout_tick(&n->layout, now_ms);
+    layout_watch_tick(&n->layout_watch, now_ms);
     steward_tick(&n->steward, &n->service, now_ms);
     notifier_tick(&n->notifier, &n->admin, now_ms);
     service_tick(&n->service, now_ms);
@@ -279,21 +281,21 @@ static const struct loop_ops loop_operations = {.turn = on_turn,
 static enum status open_identity(struct node *n, struct error *e, const char **id)
 {
     const struct config *c = &n->config;
-    *id = "MQ-FOUNDING-FILE";
-    enum status s = layout_load(c, &n->founding, e);
+    *id = "MQ-BOOTSTRAP-FILE";
+    enum status s = layout_load_newest(c, &n->layout, e);
     if (s != OK) {
         return s;
     }
-    n->self.me = founding_find_name(&n->founding, c->name);
-    if (n->self.me == NULL && n->founding.message->version != 0) {
+    n->self.me = layout_find_name(&n->layout, c->name);
+    if (n->self.me == NULL && n->layout.message->version != 0) {
         *id = "MQ-NODE-REMOVED";
-        return error_set(e, STATUS_WRONG_NODE, FOUNDING_REMOVED_TEXT);
+        return error_set(e, STATUS_WRONG_NODE, LAYOUT_REMOVED_TEXT);
     }
     if (n->self.me == NULL) {
         *id = "MQ-NODE-UNKNOWN";
         return error_set(e, STATUS_WRONG_NODE,
-                         "[node] name = %s is no node of the founding file %s", c->name,
-                         c->founding);
+                         "[node] name = %s is no node of the bootstrap file %s", c->name,
+                         c->bootstrap_file);
     }
     return certificates_open(&n->certificates, &n->self, e, id);
 }
@@ -301,7 +303,7 @@ static enum status open_identity(struct node *n, struct error *e, const char **i
 static enum status open_log_key(struct node *n, struct error *e, const char **id)
 {
     const char *file = n->config.log_key;
-    uint64_t founded_with = n->founding.message->log_key;
+    uint64_t bootstrapped_with = n->layout.message->log_key;
     *id = "MQ-LOG-KEY";
     if (n->self.me->role == ROLE_WITNESS) {
         return file[0] == '\0' ? OK
@@ -310,7 +312,7 @@ static enum status open_log_key(struct node *n, struct error *e, const char **id
                                            "shards. What to do: delete [raft] log_key, and %s",
                                            n->self.me->name, file);
     }
-    if (file[0] == '\0' && founded_with == 0) {
+    if (file[0] == '\0' && bootstrapped_with == 0) {
         return OK;
     }
     if (file[0] == '\0') {
@@ -319,9 +321,9 @@ static enum status open_log_key(struct node *n, struct error *e, const char **id
                          "copy log.key from another data node, and name it there");
     }
     enum status s = seal_load(file, &n->self.seal, e);
-    if (s == OK && founded_with != 0 && !seal_has(n->self.seal, founded_with)) {
+    if (s == OK && bootstrapped_with != 0 && !seal_has(n->self.seal, bootstrapped_with)) {
         s = error_set(e, STATUS_NO_KEY,
-                      "%s lacks the key with which this cluster was founded. What to do: copy "
+                      "%s lacks the key with which this cluster was bootstrapped. What to do: copy "
                       "log.key from another data node",
                       file);
     }
@@ -332,7 +334,7 @@ static enum status open_host(struct node *n, struct error *e)
 {
     const struct config *c = &n->config;
     struct host_options o = {
-        .cluster = n->founding.cluster,
+        .cluster = n->layout.cluster,
         .node = n->self.me->node,
         .log_directory = n->data.log_path,
         .disk = &disk_posix,
@@ -356,18 +358,18 @@ static enum status open_host(struct node *n, struct error *e)
         .failed = on_failed,
         .shard_changed = on_shard_changed,
         .applied = on_applied,
-        .copy_dial = on_copy_dial,
-        .copy_hang_up = on_copy_hang_up,
-        .copy_resume = on_copy_resume,
-        .copy_send = on_copy_send,
-        .copy_end = on_copy_end,
+        .snapshot_dial = on_snapshot_dial,
+        .snapshot_hang_up = on_snapshot_hang_up,
+        .snapshot_resume = on_snapshot_resume,
+        .snapshot_send = on_snapshot_send,
+        .snapshot_end = on_snapshot_end,
         .arg = n,
     };
     return host_open(&o, &n->self.host, e);
 }
 
 /* As many descriptors as we may have, and no more strangers than that leaves room for. */
-static struct descriptors_share raise_descriptors(struct node *n)
+static struct descriptors_allowance raise_descriptors(struct node *n)
 {
     struct rlimit r;
     if (getrlimit(RLIMIT_NOFILE, &r) == 0) {
@@ -377,29 +379,29 @@ static struct descriptors_share raise_descriptors(struct node *n)
     if (getrlimit(RLIMIT_NOFILE, &r) != 0) {
         r.rlim_cur = RLIM_INFINITY;
     }
-    struct descriptors_share share =
-        descriptors_share(r.rlim_cur, n->founding.nodes_n, (uint32_t)n->founding.message->n_shards,
-                          n->config.connections_max);
-    if (share.clients < n->config.connections_max) {
+    struct descriptors_allowance allowance =
+        descriptors_allowance(r.rlim_cur, n->layout.nodes_n, (uint32_t)n->layout.message->n_shards,
+                              n->config.connections_max);
+    if (allowance.clients < n->config.connections_max) {
         log_warn(
             "event=node.descriptors message=MQ-NODE-DESCRIPTORS limit=%llu clients=%llu "
             "handshakes=%llu",
-            (unsigned long long)r.rlim_cur, (unsigned long long)share.clients,
-            (unsigned long long)share.handshakes);
+            (unsigned long long)r.rlim_cur, (unsigned long long)allowance.clients,
+            (unsigned long long)allowance.handshakes);
     }
-    return share;
+    return allowance;
 }
 
-static const char *on_copy_ready(struct session *s)
+static const char *on_snapshot_ready(struct session *s)
 {
-    const char *problem = copy_session_ready(s);
+    const char *problem = snapshot_session_ready(s);
     if (problem != NULL) {
-        audit_refused(s->arg, &s->identity, s->connection.address, "copy", STATUS_DENIED);
+        audit_refused(s->arg, &s->identity, s->connection.address, "snapshot", STATUS_DENIED);
     }
     return problem;
 }
 
-static enum status open_listener(struct node *n, const struct descriptors_share *share,
+static enum status open_listener(struct node *n, const struct descriptors_allowance *allowance,
                                  struct error *e)
 {
     const struct session_ops kinds[SESSION_KINDS] = {
@@ -408,22 +410,22 @@ static enum status open_listener(struct node *n, const struct descriptors_share 
                             .drained = client_session_drained,
                             .closed = client_session_closed,
                             .arg = &n->service},
-        [SESSION_COPY] = {.ready = on_copy_ready,
-                          .frame = copy_session_frame,
-                          .drained = copy_session_drained,
-                          .closed = copy_session_closed,
-                          .arg = &n->service.audit},
+        [SESSION_SNAPSHOT] = {.ready = on_snapshot_ready,
+                              .frame = snapshot_session_frame,
+                              .drained = snapshot_session_drained,
+                              .closed = snapshot_session_closed,
+                              .arg = &n->service.audit},
     };
     n->listener_open = true;
-    return listener_open(&n->listener, &n->self, share, kinds, e);
+    return listener_open(&n->listener, &n->self, allowance, kinds, e);
 }
 
 enum status node_wire(struct node *n)
 {
     cluster_config_init(&n->cluster_config, &n->self, &n->shards);
-    founder_init(&n->founder, &n->self, &n->shards);
-    n->layout =
-        (struct layout){.self = &n->self, .shards = &n->shards, .changed = on_layout, .arg = n};
+    bootstrap_init(&n->bootstrap, &n->self, &n->shards);
+    n->layout_watch = (struct layout_watch){
+        .self = &n->self, .shards = &n->shards, .changed = on_layout, .arg = n};
     views_init(&n->views, &n->self);
     n->own_view = (struct own_view){.self = &n->self,
                                     .links = &n->links,
@@ -432,7 +434,7 @@ enum status node_wire(struct node *n)
                                     .shards = &n->shards,
                                     .holdings = &n->holdings,
                                     .certificates = &n->certificates,
-                                    .founder = &n->founder};
+                                    .bootstrap = &n->bootstrap};
     holdings_init(&n->holdings, &n->self, &n->shards);
     shards_init(&n->shards, &n->self, &n->views);
     n->service = (struct service){.self = &n->self,
@@ -441,7 +443,7 @@ enum status node_wire(struct node *n)
                                   .shards = &n->shards,
                                   .feeds = &n->feeds,
                                   .cluster_config = &n->cluster_config,
-                                  .founder = &n->founder,
+                                  .bootstrap = &n->bootstrap,
                                   .admin_start = admin_start,
                                   .admin = &n->admin};
     n->admin = (struct admin){.self = &n->self,
@@ -451,7 +453,7 @@ enum status node_wire(struct node *n)
                               .shards = &n->shards,
                               .feeds = &n->feeds,
                               .cluster_config = &n->cluster_config,
-                              .founder = &n->founder};
+                              .bootstrap = &n->bootstrap};
     enum status s = service_init(&n->service);
     s = s == OK ? admin_init(&n->admin, &n->service) : s;
     return s == OK ? links_init(&n->links, &n->self, &link_operations, n) : s;
@@ -469,12 +471,12 @@ enum status node_open(struct node *n, const struct config *c, struct error *e,
     if (s != OK) {
         return s;
     }
-    struct descriptors_share share = raise_descriptors(n);
+    struct descriptors_allowance allowance = raise_descriptors(n);
     struct data_directory_options d = {.path = c->data_directory,
                                        .disk = &disk_posix,
                                        .random = &n->random,
-                                       .cluster = n->founding.cluster,
-                                       .founding = n->founding.id,
+                                       .cluster = n->layout.cluster,
+                                       .bootstrap_id = n->layout.id,
                                        .node = n->self.me->node,
                                        .name = c->name};
     s = data_directory_open(&n->data, &d, out_message_id, e);
@@ -482,9 +484,9 @@ enum status node_open(struct node *n, const struct config *c, struct error *e,
         return s;
     }
     n->data_open = true;
-    if (n->data.founded && n->self.me->joined > n->data.joined) {
+    if (n->data.bootstrapped && n->self.me->joined > n->data.joined) {
         *out_message_id = "MQ-NODE-REMOVED";
-        return error_set(e, STATUS_WRONG_NODE, FOUNDING_REMOVED_TEXT);
+        return error_set(e, STATUS_WRONG_NODE, LAYOUT_REMOVED_TEXT);
     }
     *out_message_id = "MQ-NODE-START";
     if (loop_init(&n->loop, &loop_operations, n) != OK || loop_start_threads(&n->loop) != OK) {
@@ -499,7 +501,7 @@ enum status node_open(struct node *n, const struct config *c, struct error *e,
     s = open_host(n, e);
     if (s == OK) {
         *out_message_id = "MQ-NODE-LISTEN";
-        s = open_listener(n, &share, e);
+        s = open_listener(n, &allowance, e);
     }
     return s;
 }
@@ -507,18 +509,18 @@ enum status node_open(struct node *n, const struct config *c, struct error *e,
 int node_run(struct node *n)
 {
     char cluster[UUID_TEXT_SIZE];
-    uuid_format(&n->founding.cluster, cluster);
+    uuid_format(&n->layout.cluster, cluster);
     n->watchdog_ms = notify_watchdog_ms();
     log_info(
         "event=node.started node=%s id=%u site=%s role=%s cluster=%s listen=%s incarnation=%llu "
-        "founded=%d version=%s",
+        "bootstrapped=%d version=%s",
         n->self.me->name, n->self.me->node, n->self.me->site, node_role_name(n->self.me->role),
-        cluster, n->config.listen, (unsigned long long)n->data.incarnation, n->data.founded,
+        cluster, n->config.listen, (unsigned long long)n->data.incarnation, n->data.bootstrapped,
         NODE_VERSION);
     events_add(&n->events, "MQ-EVENT-START", EVENT_BLUE, n->self.me->name, NULL,
                "started, version %s; start number %llu of this data directory", NODE_VERSION,
                (unsigned long long)n->data.incarnation);
-    founder_start(&n->founder);
+    bootstrap_start(&n->bootstrap);
     notify_send("READY=1\nSTATUS=started");
     loop_run(&n->loop);
     return n->self.failed ? 1 : 0;
@@ -552,7 +554,7 @@ bool node_close(struct node *n)
         closed = loop_deinit(&n->loop);
         service_deinit(&n->service);
         admin_deinit(&n->admin);
-        layout_deinit(&n->layout);
+        layout_watch_deinit(&n->layout_watch);
         views_deinit(&n->views);
         cluster_config_deinit(&n->cluster_config);
         feed_table_deinit(&n->feeds);
@@ -564,6 +566,6 @@ bool node_close(struct node *n)
     if (n->data_open) {
         data_directory_close(&n->data);
     }
-    founding_deinit(&n->founding);
+    layout_deinit(&n->layout);
     return closed;
 }

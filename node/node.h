@@ -7,7 +7,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/notifier.h"
 #include "node/admin/steward.h"
-#include "node/data/layout.h"
+#include "node/data/layout_watch.h"
 #include "node/net/certificates.h"
 #include "node/data/cluster_config.h"
 #include "node/config.h"
@@ -16,12 +16,12 @@
 #include "node/admin/event_watch.h"
 #include "node/admin/operation_watch.h"
 #include "node/events.h"
-#include "node/data/founder.h"
-#include "node/data/founding.h"
+#include "node/data/bootstrap.h"
+#include "node/data/layout.h"
 #include "node/data/holdings.h"
 #include "node/net/link.h"
 #include "node/net/listener.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/request/service.h"
 #include "node/self.h"
 #include "node/data/shards.h"
@@ -36,14 +36,14 @@ struct node {
     struct self self; /* what other files may know; it points to the members that follow */
     struct loop loop;
     struct config config;
-    struct founding founding;
+    struct layout layout;
     struct random random;
     struct data_directory data;
     struct events events;
     struct event_watch event_watch;
     struct certificates certificates;
-    struct founder founder;
-    struct layout layout;
+    struct bootstrap bootstrap;
+    struct layout_watch layout_watch;
     struct steward steward;
     struct notifier notifier;
     struct links links;
@@ -68,15 +68,16 @@ static inline struct self node_facts(struct node *n)
 {
     return (struct self){.config = &n->config,
                          .random = &n->random,
-                         .founding = &n->founding,
+                         .layout = &n->layout,
                          .data = &n->data,
                          .loop = &n->loop,
                          .events = &n->events};
 }
 
-/* Gives each noun what it needs of the others. The facts are known. */
+/* Gives each noun what it needs of the others. The facts are known. Errors: NO_MEMORY. */
 enum status node_wire(struct node *n);
-/* Everything up to listening; refusals say message id and what to do. */
+/* Everything up to listening; refusals say message id and what to do. Errors: INVALID, NO_KEY,
+ * WRONG_NODE, and those of the parts that it opens. */
 enum status node_open(struct node *n, const struct config *c, struct error *e,
                       const char **out_message_id);
 /* Until a signal or a failure; the exit code. */
@@ -84,7 +85,8 @@ int node_run(struct node *n);
 /* False: as loop_deinit(). Then end the process with _exit(), for exit() waits for that thread. */
 bool node_close(struct node *n);
 
-/* peer_session.c: struct session_ops of SESSION_PEER; arg is the struct node. */
+/* peer_session.c: struct session_ops of SESSION_PEER; arg is the struct node. Errors: MALFORMED,
+ * CLOSED, FULL, NO_MEMORY, and those of greeting_receive(). */
 enum status peer_session_frame(struct session *s, const struct frame *f);
 void peer_session_closed(struct session *s, const char *text);
 

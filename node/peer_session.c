@@ -60,9 +60,9 @@ static enum status on_view(struct node *n, node_id from, struct bytes payload)
 {
     enum status st = view_receive(&n->views, from, payload);
     if (st == OK && view_last(&n->views, from)->n_shards > 0) {
-        founder_saw_founded(&n->founder, from);
+        bootstrap_saw_bootstrapped(&n->bootstrap, from);
     }
-    if (st == OK && view_last(&n->views, from)->layout < n->founding.message->version) {
+    if (st == OK && view_last(&n->views, from)->layout < n->layout.message->version) {
         link_send_layout(links_find(&n->links, from));
     }
     return st;
@@ -72,7 +72,7 @@ static enum status on_view(struct node *n, node_id from, struct bytes payload)
  * node refuses it as it refuses a stranger. */
 static bool is_witness(const struct session *s)
 {
-    const struct founding_node *peer = founding_find_node(s->self->founding, s->peer);
+    const struct layout_node *peer = layout_find_node(s->self->layout, s->peer);
     return peer == NULL || peer->role == ROLE_WITNESS;
 }
 
@@ -105,7 +105,7 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
         case FRAME_PEER_VIEW:
             return on_view(n, s->peer, f->payload);
         case FRAME_LAYOUT:
-            return layout_receive(&n->layout, f->payload);
+            return layout_watch_receive(&n->layout_watch, f->payload);
         case FRAME_FORWARD:
             return service_receive(&n->service, s, f);
         case FRAME_FEED:

@@ -128,7 +128,7 @@ static unsigned command_parties(Mq__Command__BodyCase body)
         case MQ__COMMAND__BODY_QUEUE_FORGET:
         case MQ__COMMAND__BODY_STORE_FORGET:
         case MQ__COMMAND__BODY_HOME_SET:
-        case MQ__COMMAND__BODY_FOUNDING:
+        case MQ__COMMAND__BODY_LAYOUT:
             return ADMINS;
         case MQ__COMMAND__BODY_OWNER:
         case MQ__COMMAND__BODY_TICK:
@@ -150,8 +150,8 @@ static enum status own_command(const struct asker *a, const Mq__Command *c, stru
         const Mq__LeaseAcquire *l = c->lease_acquire;
         s = own_records(a, l->user, l->store, e);
         /* The name of a Postfix instance may be that of another host's mail store. */
-        bool places_another = queue_host(l->user) != NULL && l->site[0] != '\0';
-        s = s == OK && places_another ? own_store(a, l->store, e) : s;
+        bool names_a_site = queue_host(l->user) != NULL && l->site[0] != '\0';
+        s = s == OK && names_a_site ? own_store(a, l->store, e) : s;
         return s == OK ? own_site(a, l->site, e) : s;
     }
     if (c->body_case == MQ__COMMAND__BODY_LEASE_RENEW) {
@@ -200,7 +200,6 @@ static unsigned query_parties(const Mq__Query *q)
         case MQ__QUERY__BODY_MESSAGES:
         case MQ__QUERY__BODY_CHANGES:
         case MQ__QUERY__BODY_CURSORS:
-        case MQ__QUERY__BODY_LEASE:
         case MQ__QUERY__BODY_QUEUES:
         case MQ__QUERY__BODY_QUEUE_ITEMS:
         case MQ__QUERY__BODY_HOMES:
@@ -208,7 +207,7 @@ static unsigned query_parties(const Mq__Query *q)
         case MQ__QUERY__BODY_USERS:
         case MQ__QUERY__BODY_STORES:
         case MQ__QUERY__BODY_LOSS:
-        case MQ__QUERY__BODY_FOUNDING:
+        case MQ__QUERY__BODY_LAYOUT:
         case MQ__QUERY__BODY_SETTINGS:
             return READERS;
         case MQ__QUERY__BODY_DIGEST: /* it reads all that the disk holds */
@@ -238,9 +237,6 @@ enum status rights_query(const struct asker *a, const Mq__Query *q, const char *
     }
     if (q->body_case == MQ__QUERY__BODY_HOMES) {
         return own_store(a, q->homes->store, e);
-    }
-    if (q->body_case == MQ__QUERY__BODY_LEASE) {
-        return own_records(a, q->lease->user, q->lease->store, e);
     }
     if (q->body_case == MQ__QUERY__BODY_QUEUES) {
         return own_queue(a, q->queues->user, e);
@@ -290,7 +286,7 @@ enum status rights_touch(const struct asker *a, struct error *e)
     return (OPERATORS & party_of(a)) != 0 ? OK : denied(a, e);
 }
 
-enum status rights_copy(const struct asker *a, struct error *e)
+enum status rights_snapshot(const struct asker *a, struct error *e)
 {
     return (ADMINS & party_of(a)) != 0 ? OK : denied(a, e);
 }

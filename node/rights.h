@@ -31,7 +31,7 @@ enum status rights_touch(const struct asker *a, struct error *e);
 enum status rights_subscribe(const struct asker *a, const Mq__Subscribe *m, struct error *e);
 enum status rights_feed_status(const struct asker *a, const Mq__FeedStatus *m, struct error *e);
 bool rights_is_admin(const struct tls_identity *i);
-/* A copy of a shard's whole state. */
-enum status rights_copy(const struct asker *a, struct error *e);
+/* A snapshot of a shard's whole state. OK or DENIED. */
+enum status rights_snapshot(const struct asker *a, struct error *e);
 
 #endif

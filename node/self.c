@@ -1,8 +1,8 @@
 #include "node/self.h"
 
 #include "base/log_line.h"
-#include "node/loop.h"
-#include "node/notify.h"
+#include "proto/net/loop.h"
+#include "proto/net/notify.h"
 
 void self_fail(struct self *self, enum status s, const char *message_id, const char *text)
 {

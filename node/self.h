@@ -14,8 +14,8 @@
 struct config;
 struct data_directory;
 struct events;
-struct founding;
-struct founding_node;
+struct layout;
+struct layout_node;
 struct host;
 struct loop;
 struct random;
@@ -25,15 +25,15 @@ struct tls_context;
 struct self {
     struct config *config; /* in force: the file, and the settings of the cluster */
     struct random *random;
-    struct founding *founding;
-    const struct founding_node *me;
+    struct layout *layout;
+    const struct layout_node *me;
     struct tls_context *tls; /* for new connections; a reload replaces it */
     struct seal *seal;       /* of mail shards; NULL: a witness, or a cluster without a key */
     struct data_directory *data;
     struct loop *loop;
     struct events *events;
     struct host *host; /* NULL until the log is open */
-    bool founded;      /* durably: the shards run */
+    bool bootstrapped; /* durably: the shards run */
     bool stopping;     /* leaderships are being handed over, requests are served on */
     bool draining;     /* handed over: no new requests, those that wait are answered */
     bool failed;       /* the process ends after this turn */

@@ -75,18 +75,19 @@ void batch_builder_clear(struct batch_builder *b);
 /* Bytes that a command takes in a batch, without its author. */
 size_t batch_item_size(size_t command_size);
 /* FULL when the batch would exceed its count, BATCH_BYTES_MAX or BATCH_AUTHORS_MAX. An empty batch
- * accepts a single larger command. INVALID: the author is malformed. */
+ * accepts a single larger command. INVALID: the author is malformed. Add, close and finish also
+ * fail with TOO_BIG or NO_MEMORY. */
 enum status batch_builder_add(struct batch_builder *b, const struct batch_item *item);
-/* Fills in the header. *out_batch is borrowed until the builder changes. */
+/* Fills in the header. *out_batch is borrowed until the builder changes. The same errors. */
 enum status batch_builder_close(struct batch_builder *b, const struct batch_header *h,
                                 struct bytes *out_batch);
-/* Closes the batch and empties the builder. The caller owns the block. */
+/* Closes the batch and empties the builder. The caller owns the block. The same errors. */
 enum status batch_builder_finish(struct batch_builder *b, const struct batch_header *h,
                                  struct block **out_block);
 
 /* MALFORMED unless the whole batch is well-formed; VERSION for a level above release_level. */
 enum status batch_decode_header(struct bytes batch, struct batch_header *out_header);
-/* Returns the next item; *cursor starts at 0. NOT_FOUND after the last item. */
+/* Returns the next item; *cursor starts at 0. NOT_FOUND after the last item. Errors: MALFORMED. */
 enum status batch_next(struct bytes batch, size_t *cursor, struct batch_item *out_item);
 
 #endif

@@ -64,17 +64,19 @@ struct client {
     struct buffer plain; /* request frames not yet encrypted: one record holds many */
 };
 
-/* context NULL: the unix socket, without TLS. Deinit the client after any result. */
+/* context NULL: the unix socket, without TLS. Deinit the client after any result. Errors: INVALID
+ * or NO_MEMORY. */
 enum status client_init(struct client *c, struct tls_context *context,
                         const struct uuid *cluster_expected);
 void client_deinit(struct client *c); /* requests still open complete as if disconnected */
 void client_connected(struct client *c, uint64_t now_ms);
 /* May be called before the connection is ready; the request then waits. FULL above
  * CLIENT_INFLIGHT_MAX or CLIENT_OUTPUT_BYTES_MAX, TOO_BIG for a payload over its limit, CLOSED
- * after a failure. */
+ * after a failure. Also MALFORMED or NO_MEMORY. */
 enum status client_submit(struct client *c, uint64_t now_ms, struct client_request *r);
 /* After any status but OK close the connection and call client_disconnected(); error_text has the
- * reason. */
+ * reason. Errors: CLOSED, TLS, MALFORMED, TOO_BIG, VERSION, WRONG_CLUSTER, WRONG_NODE, NO_MEMORY,
+ * or the status with which the node refused the connection. */
 enum status client_receive(struct client *c, uint64_t now_ms, const uint8_t *data, size_t size);
 /* The bytes to write now; empty when there are none. It encrypts all waiting requests together, so
  * call it once for each turn of the loop, not for each request. */

@@ -37,13 +37,13 @@ enum frame_kind {
     FRAME_MAIL_BEGIN = 15, /* proto/feed.proto; payload of DATA: what Dovecot says */
     FRAME_MAIL_DATA = 16,
     FRAME_MAIL_END = 17,
-    FRAME_LAYOUT = 18, /* payload: Founding, for a node that has an older one */
-    FRAME_COPY_REQUEST = 20,
-    FRAME_COPY_HEAD = 21,
-    FRAME_COPY_DATA = 22,
-    FRAME_SNAPSHOT_HEAD = 24, /* in files only (proto/snapshot.proto) */
-    FRAME_SNAPSHOT_SHARD = 25,
-    FRAME_SNAPSHOT_END = 26,
+    FRAME_LAYOUT = 18, /* payload: Layout, for a node that has an older one */
+    FRAME_SNAPSHOT_REQUEST = 20,
+    FRAME_SNAPSHOT_HEAD = 21,
+    FRAME_SNAPSHOT_DATA = 22,
+    FRAME_SNAPSHOT_FILE_HEAD = 24, /* in files only (proto/snapshot.proto) */
+    FRAME_SNAPSHOT_FILE_SHARD = 25,
+    FRAME_SNAPSHOT_FILE_END = 26,
     FRAME_CLIENT_HELLO = 30,
     FRAME_CLIENT_REQUEST = 31,
     FRAME_CLIENT_RESPONSE = 32,
@@ -63,10 +63,10 @@ void frame_limits(enum frame_kind kind, uint32_t *out_header_max, uint32_t *out_
  * *out_size in all (only FRAME_HEAD_SIZE while the head is not complete). TOO_BIG or MALFORMED:
  * close the connection. */
 enum status frame_decode(struct bytes b, struct frame *out_frame, size_t *out_size);
-/* Appends head, header and payload to a buffer. */
+/* Appends head, header and payload to a buffer. Errors: MALFORMED, TOO_BIG or NO_MEMORY. */
 enum status frame_encode(struct buffer *b, enum frame_kind kind, struct bytes header,
                          struct bytes payload);
-/* The same in one counted block, as raft/ hands it to its transport. */
+/* The same in one counted block, as raft/ hands it to its transport, with the same errors. */
 enum status frame_block_new(enum frame_kind kind, struct bytes header, struct bytes payload,
                             struct block **out_block);
 

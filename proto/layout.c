@@ -1,6 +1,6 @@
 #include "proto/layout.h"
 
-Mq__FoundingNode *layout_node(const Mq__Founding *f, node_id node)
+Mq__LayoutNode *layout_node(const Mq__Layout *f, node_id node)
 {
     for (size_t i = 0; i < f->n_nodes; i++) {
         if (f->nodes[i]->node == node) {
@@ -10,7 +10,7 @@ Mq__FoundingNode *layout_node(const Mq__Founding *f, node_id node)
     return NULL;
 }
 
-Mq__FoundingShard *layout_shard(const Mq__Founding *f, shard_id shard)
+Mq__LayoutShard *layout_shard(const Mq__Layout *f, shard_id shard)
 {
     for (size_t i = 0; i < f->n_shards; i++) {
         if (f->shards[i]->shard == shard) {
@@ -20,7 +20,7 @@ Mq__FoundingShard *layout_shard(const Mq__Founding *f, shard_id shard)
     return NULL;
 }
 
-Mq__FoundingMember *layout_member(const Mq__FoundingShard *shard, node_id node)
+Mq__LayoutMember *layout_member(const Mq__LayoutShard *shard, node_id node)
 {
     for (size_t i = 0; i < shard->n_members; i++) {
         if (shard->members[i]->node == node) {

@@ -4,7 +4,7 @@
 
 /* ---- copying ---- */
 
-static Mq__FoundingNode *put_node(struct layout_draft *d, const Mq__FoundingNode *n)
+static Mq__LayoutNode *put_node(struct layout_draft *d, const Mq__LayoutNode *n)
 {
     if (n->node == 0 || n->node > NODES_MAX || layout_node(&d->message, n->node) != NULL) {
         return NULL;
@@ -13,24 +13,24 @@ static Mq__FoundingNode *put_node(struct layout_draft *d, const Mq__FoundingNode
     return d->node_list[d->message.n_nodes++] = &d->nodes[n->node];
 }
 
-static void put_member(struct layout_draft *d, Mq__FoundingShard *s, node_id node, uint64_t replica)
+static void put_member(struct layout_draft *d, Mq__LayoutShard *s, node_id node, uint64_t replica)
 {
-    Mq__FoundingMember *m = &d->members[s->shard][node];
+    Mq__LayoutMember *m = &d->members[s->shard][node];
     if (layout_member(s, node) == NULL) {
         s->members[s->n_members++] = m;
     }
-    mq__founding_member__init(m);
+    mq__layout_member__init(m);
     m->node = node;
     m->replica = replica;
 }
 
-static Mq__FoundingShard *put_shard(struct layout_draft *d, const Mq__FoundingShard *from)
+static Mq__LayoutShard *put_shard(struct layout_draft *d, const Mq__LayoutShard *from)
 {
-    Mq__Founding *f = &d->message;
+    Mq__Layout *f = &d->message;
     if (from->shard >= SHARDS_MAX || layout_shard(f, from->shard) != NULL) {
         return NULL;
     }
-    Mq__FoundingShard *s = &d->shards[from->shard];
+    Mq__LayoutShard *s = &d->shards[from->shard];
     *s = *from;
     s->members = d->member_list[s->shard];
     s->n_members = 0;
@@ -44,10 +44,10 @@ static Mq__FoundingShard *put_shard(struct layout_draft *d, const Mq__FoundingSh
     return f->shards[f->n_shards++] = s;
 }
 
-struct layout_draft *layout_draft_new(const Mq__Founding *before)
+struct layout_draft *layout_draft_new(const Mq__Layout *before)
 {
-    static const Mq__Founding nothing = MQ__FOUNDING__INIT;
-    const Mq__Founding *f = before != NULL ? before : &nothing;
+    static const Mq__Layout nothing = MQ__LAYOUT__INIT;
+    const Mq__Layout *f = before != NULL ? before : &nothing;
     struct layout_draft *d = calloc(1, sizeof(*d));
     bool whole = d != NULL && f->n_former_witnesses <= FORMER_WITNESSES_MAX;
     if (whole) {
@@ -82,18 +82,18 @@ static uint64_t draw_id(struct random *random)
     return 1 + random_below(random, UINT64_MAX);
 }
 
-Mq__FoundingNode *layout_draft_add_node(struct layout_draft *d)
+Mq__LayoutNode *layout_draft_add_node(struct layout_draft *d)
 {
-    Mq__FoundingNode n = MQ__FOUNDING_NODE__INIT;
+    Mq__LayoutNode n = MQ__LAYOUT_NODE__INIT;
     do {
         n.node++;
     } while (layout_node(&d->message, n.node) != NULL);
     return put_node(d, &n);
 }
 
-Mq__FoundingShard *layout_draft_add_shard(struct layout_draft *d, struct random *random)
+Mq__LayoutShard *layout_draft_add_shard(struct layout_draft *d, struct random *random)
 {
-    Mq__FoundingShard s = MQ__FOUNDING_SHARD__INIT;
+    Mq__LayoutShard s = MQ__LAYOUT_SHARD__INIT;
     s.shard = d->message.next_shard;
     s.epoch_number = 1;
     s.epoch_id = draw_id(random);
@@ -101,8 +101,8 @@ Mq__FoundingShard *layout_draft_add_shard(struct layout_draft *d, struct random 
     return put_shard(d, &s);
 }
 
-void layout_draft_seat(struct layout_draft *d, Mq__FoundingShard *shard, node_id node,
-                       struct random *random)
+void layout_draft_set_role(struct layout_draft *d, Mq__LayoutShard *shard, node_id node,
+                           struct random *random)
 {
     put_member(d, shard, node, draw_id(random));
 }
@@ -120,12 +120,12 @@ void layout_draft_seat(struct layout_draft *d, Mq__FoundingShard *shard, node_id
 
 void layout_draft_remove_node(struct layout_draft *d, node_id node)
 {
-    Mq__Founding *f = &d->message;
+    Mq__Layout *f = &d->message;
     if (d->nodes[node].role == ROLE_WITNESS && f->n_former_witnesses < FORMER_WITNESSES_MAX) {
         d->former_witnesses[f->n_former_witnesses++] = d->nodes[node].name;
     }
     for (size_t i = 0; i < f->n_shards; i++) {
-        Mq__FoundingShard *s = f->shards[i];
+        Mq__LayoutShard *s = f->shards[i];
         s->changed = s->changed || layout_member(s, node) != NULL;
         REMOVE(s->members, s->n_members, &d->members[s->shard][node]);
     }

@@ -19,15 +19,15 @@
     X(SEQUENCE_OLD, OLD, "below the session's window")                                             \
     X(CLIENT_NAME, INVALID, "a client's name has up to 255 bytes of UTF-8")                        \
     X(SESSIONS_FULL, FULL,                                                                         \
-      "this certificate has used up its share of the shard's sessions. Try again later")           \
+      "this certificate has used up its allowance of the shard's sessions. Try again later")       \
     X(SESSION_CLOSED, NO_SESSION, "unknown session")                                               \
-    X(FOUNDING_ELSEWHERE, INVALID, "only the directory is founded")                                \
-    X(FOUNDING_INCOMPLETE, INVALID, "the founding is not complete")                                \
-    X(FOUNDING_TOO_BIG, TOO_BIG, "the founding is too big")                                        \
-    X(FOUNDED_OTHERWISE, EXISTS, "the cluster was founded otherwise")                              \
+    X(LAYOUT_ELSEWHERE, INVALID, "only the directory has a layout")                                \
+    X(LAYOUT_INCOMPLETE, INVALID, "the layout is not complete")                                    \
+    X(LAYOUT_TOO_BIG, TOO_BIG, "the layout is too big")                                            \
+    X(BOOTSTRAPPED_OTHERWISE, EXISTS, "the cluster was bootstrapped with another layout")          \
     X(ASSIGN_ELSEWHERE, INVALID, "users are assigned by the directory")                            \
     X(ASSIGN_NAMES, INVALID, "a user's name has 1 to 255 bytes of UTF-8, a priority up to 63")     \
-    X(ASSIGN_SHARD, NOT_FOUND, "no such shard in the founding")                                    \
+    X(ASSIGN_SHARD, NOT_FOUND, "no such shard in the layout")                                      \
     X(ASSIGNED_OTHERWISE, CONFLICT, "the user is assigned to another shard")                       \
     X(OWNER_NAMES, INVALID, "a user's name has 1 to 255 bytes of UTF-8, its home up to 63")        \
     X(OWNER_OLD, CONFLICT, "a later generation of this owner is known")                            \
@@ -39,7 +39,7 @@
     X(SETTINGS_FULL, FULL, "the cluster has no room for more settings")                            \
     X(STORE_NAME, INVALID, "a store's name has 1 to 255 bytes of UTF-8")                           \
     X(STORES_FULL, FULL,                                                                           \
-      "this certificate has used up its share of the shard's stores. clusterctl store forget "     \
+      "this certificate has used up its allowance of the shard's stores. clusterctl store forget " \
       "removes old ones")                                                                          \
     X(SITE_NAME, INVALID, "a site's name has 1 to 63 bytes of UTF-8")                              \
     X(STORE_MOVED, INVALID,                                                                        \
@@ -81,7 +81,7 @@
     X(COMPARE_FIRST, RESYNC, "a full comparison is needed: begin at from_modseq 0")                \
     X(RANGE_NOT_NEXT, NOT_NEXT, "the range does not follow the cursor")                            \
     X(MAILBOX_STORES_FULL, FULL,                                                                   \
-      "a mailbox can have 16 stores, and this certificate has used up its share. clusterctl "      \
+      "a mailbox can have 16 stores, and this certificate has used up its allowance. clusterctl "  \
       "store forget removes old ones")                                                             \
     X(MAILBOXES_FULL, FULL,                                                                        \
       "a user can have 20,000 mailboxes, and one certificate may report 10,000 of them")           \
@@ -104,7 +104,7 @@
     X(SWEEP_RESYNC, RESYNC, "not a difference to the last complete sweep")                         \
     X(QUEUE_FULL, FULL,                                                                            \
       "there is no room for more messages of this queue, or this certificate has used up its "     \
-      "share of the shard")                                                                        \
+      "allowance of the shard")                                                                    \
     X(EVENTS_TOO_MANY, TOO_BIG, "up to 500 events at a time")                                      \
     X(LOG_POSITION, INVALID, "a position has up to 400 bytes of UTF-8")                            \
     X(EVENT_FIELDS, INVALID, "an event has a queue id, a kind, and texts within their limits")     \
@@ -123,8 +123,8 @@
     X(STORE_QUEUED, CONFLICT,                                                                      \
       "a recorded mail queue has this name. clusterctl queue forget HOST removes it")              \
     X(DICT_FULL, FULL,                                                                             \
-      "this certificate has used up its share of the shard's dictionary. clusterctl dict unset "   \
-      "makes room")                                                                                \
+      "this certificate has used up its allowance of the shard's dictionary. clusterctl dict "     \
+      "unset makes room")                                                                          \
     X(USERS_FULL, FULL,                                                                            \
       "this mail host has reported as many new users as it may. clusterctl user assign adds more") \
     X(USER_GOING, BUSY, "this user is being removed from the record: try again in a minute")       \

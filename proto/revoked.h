@@ -29,7 +29,7 @@ void revoked_deinit(struct revoked *r);
 /* Replaces the list in *r. INVALID names the line; other failures are TOO_BIG, NO_MEMORY, or the
  * reason why the file can't be read. After a failure *r is as it was. */
 enum status revoked_read(const char *file, struct revoked *r, struct error *e);
-/* The same from the text of a file, into a new list. */
+/* The same from the text of a file, into a new list. Errors: INVALID, TOO_BIG or NO_MEMORY. */
 enum status revoked_parse(const char *text, size_t size, struct revoked *out_r, struct error *e);
 /* `serial` has the bytes of the number as the certificate has them. */
 bool revoked_has(const struct revoked *r, const uint8_t *serial, size_t size);

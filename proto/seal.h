@@ -35,12 +35,13 @@ struct seal_place {
 };
 
 /* Reads a text file with one key in each line; "#" begins a comment. The first key seals, and all
- * keys open. PERMISSION when others than its owner may read the file. */
+ * keys open. PERMISSION when others than its owner may read the file. Also NOT_FOUND, IO and the
+ * failures of seal_parse(). */
 enum status seal_load(const char *file, struct seal **out_s, struct error *e);
-/* The same from the text of a file. */
+/* The same from the text of a file. Errors: INVALID, TOO_BIG or NO_MEMORY. */
 enum status seal_parse(const char *text, size_t size, struct seal **out_s, struct error *e);
 void seal_free(struct seal *s);
-/* Makes a new key, as a line of that file. Its id is no secret. */
+/* Makes a new key, as a line of that file. Its id is no secret. INTERNAL when it can't. */
 enum status seal_key_new(struct random *random, char out_line[SEAL_KEY_LINE_BYTES],
                          uint64_t *out_id);
 /* The id of the key that seals. */
@@ -48,11 +49,11 @@ uint64_t seal_id(const struct seal *s);
 bool seal_has(const struct seal *s, uint64_t id);
 
 bool seal_closed(struct bytes batch);
-/* *out_sealed: a new block. */
+/* *out_sealed: a new block. Errors: NO_MEMORY. */
 enum status seal_close(const struct seal *s, struct seal_place place, struct bytes batch,
                        struct block **out_sealed);
 /* *out_batch: a new block, the batch as it was. NO_KEY: sealed with a key that is not in the file.
- * CORRUPT: forged, damaged, or of another place. s may be NULL: no keys. */
+ * CORRUPT: forged, damaged, or of another place. s may be NULL: no keys. Also NO_MEMORY. */
 enum status seal_open(const struct seal *s, struct seal_place place, struct bytes sealed,
                       struct block **out_batch);
 /* HMAC-SHA-256 (RFC 2104) with a key that is derived from the key `id`. False: there is no such

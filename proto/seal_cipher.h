@@ -16,10 +16,12 @@ struct seal_cipher {
     uint8_t mask[16]; /* K1 of the standard: the same for all messages */
 };
 
+/* Init, close and open fail with NO_MEMORY when OpenSSL fails. */
 enum status seal_cipher_init(struct seal_cipher *c, const uint8_t key[SEAL_KEY_SIZE]);
 void seal_cipher_deinit(struct seal_cipher *c); /* zeroed is ok */
 
-/* The tag covers `extra`, which is not encrypted. `out` has room for plain.size bytes. */
+/* The tag covers `extra`, which is not encrypted. `out` has room for plain.size bytes. Fails with
+ * NO_MEMORY. */
 enum status seal_cipher_close(const struct seal_cipher *c, const uint8_t nonce[SEAL_NONCE_SIZE],
                               struct bytes extra, struct bytes plain, uint8_t *out,
                               uint8_t out_tag[SEAL_TAG_SIZE]);

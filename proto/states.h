@@ -7,12 +7,12 @@
 enum shard_state {
     SHARD_OPENING, /* the environment is being put back */
     SHARD_RUNNING,
-    SHARD_INSTALLING, /* running, and fetching a copy */
+    SHARD_INSTALLING, /* running, and fetching a snapshot */
     SHARD_RESTARTING, /* engine stopped for a moment, to start from disk */
-    SHARD_LOST,    /* environment lost, log whole: votes, does not apply; repaired by a copy (K4) */
-    SHARD_STOPPED, /* before an entry that no copy can apply: votes, serves what came before */
+    SHARD_LOST,     /* environment lost, log whole: votes, does not apply; needs a snapshot (K4) */
+    SHARD_STOPPED,  /* before an entry that no replica can apply: votes, serves what came before */
     SHARD_OUTDATED, /* the log has a later feature level than this release, or a key that this node
-                       lacks: votes, does not apply, keeps its store, and goes on after that */
+                       lacks: votes, does not apply, keeps its db, and goes on after that */
     SHARD_AMNESIA,  /* does not vote: member replace is needed */
     SHARD_REFUSED,  /* W6 or another reason in text: member replace is needed */
     SHARD_CLOSED
@@ -21,16 +21,16 @@ enum shard_state {
 enum node_state {
     NODE_RUNNING,
     NODE_STOPPING,
-    NODE_UNFOUNDED, /* the details say what it awaits */
-    NODE_EMPTIED    /* it has lost its data directory, and must be replaced */
+    NODE_BOOTSTRAPPING, /* the details say what it awaits */
+    NODE_EMPTIED        /* it has lost its data directory, and must be replaced */
 };
 
 /* How far a node takes part in its shards. */
-enum duty {
-    DUTY_FULL,
-    DUTY_DRAINED,   /* it votes, and leads only if no other node can */
-    DUTY_SUSPENDED, /* it gets the log, and does not vote */
-    DUTY_LEAVES
+enum maintenance {
+    MAINTENANCE_NONE,
+    MAINTENANCE_DRAINED,   /* it votes, and leads only if no other node can */
+    MAINTENANCE_SUSPENDED, /* it gets the log, and does not vote */
+    MAINTENANCE_LEAVES
 };
 
 /* What the answers of a shard's leader wait for. */
@@ -40,7 +40,7 @@ enum durability_state {
     DURABILITY_FALLEN      /* cross-site is wanted, but the second site is gone or slow */
 };
 
-/* Where the lag of a copy is going. */
+/* Where the lag of a replica is going. */
 enum lag_course {
     LAG_COURSE_NONE, /* it leads, or its lag is not known */
     LAG_COURSE_UNKNOWN,
@@ -53,19 +53,20 @@ enum lag_course {
 /* What a node does that takes long. */
 enum operation_kind {
     OPERATION_UNKNOWN,
-    OPERATION_COPY, /* counted in bytes */
+    OPERATION_SNAPSHOT, /* counted in bytes */
     OPERATION_CHECKPOINT,
-    OPERATION_VERIFY, /* counted in copies */
+    OPERATION_VERIFY, /* counted in replicas */
     OPERATION_VERIFY_DEEP
 };
 
-/* How an administrator wants the home and the copy of a user made equal (node/bodies/mend.h). */
-enum mend {
-    MEND_NONE,
-    MEND_REPAIR,  /* mail that only the copy has comes home */
-    MEND_RESTORE, /* the home gets back what it has lost */
-    MEND_SEED,    /* the copy is an old image of the home: mail that only it has is deleted */
-    MENDS
+/* How an administrator wants the home and the copy of a user made equal
+ * (mailhost/copy/repair.h). */
+enum repair {
+    REPAIR_NONE,
+    REPAIR_REJOIN,  /* mail that only the copy has comes home */
+    REPAIR_RESTORE, /* the home gets back what it has lost */
+    REPAIR_SEED,    /* the copy is an old image of the home: mail that only it has is deleted */
+    REPAIRS
 };
 
 /* The mail that a run of the copier carries. */
@@ -95,5 +96,7 @@ enum mail_end {
     MAIL_END_SAME_STORAGE, /* home and copy are the same files */
     MAIL_ENDS
 };
+
+#define FEED_SILENT_MS 15000u /* a feed reports every 3 s; after so long it is silent */
 
 #endif

@@ -2,8 +2,8 @@
  *
  * Both sides always show a certificate of the cluster's CA. The certificate names its holder as a
  * URI in the SAN: mq://node/NAME, mq://host/NAME or mq://operator/NAME?role=admin. ALPN tells which
- * protocol follows: peer, client or copy. There is no session resumption, no renegotiation and no
- * early data.
+ * protocol follows: peer, client or snapshot. There is no session resumption, no renegotiation and
+ * no early data.
  *
  * All sessions of a loop share a context. A session is a handle; the connection that made it owns
  * it. */
@@ -16,10 +16,10 @@
 #include "base/error.h"
 #include "base/identity.h"
 
-#define ALPN_PEER   "mailquorum-peer/1"
-#define ALPN_CLIENT "mailquorum-client/1"
-#define ALPN_COPY   "mailquorum-copy/1"
-#define ALPN_MAIL   "mailquorum-mail/2" /* between the feeds of two mail hosts */
+#define ALPN_PEER     "mailquorum-peer/1"
+#define ALPN_CLIENT   "mailquorum-client/1"
+#define ALPN_SNAPSHOT "mailquorum-snapshot/1"
+#define ALPN_MAIL     "mailquorum-mail/2" /* between the feeds of two mail hosts */
 
 enum tls_identity_kind { TLS_NOBODY = 0, TLS_NODE, TLS_HOST, TLS_OPERATOR };
 struct tls_identity {
@@ -52,7 +52,8 @@ const char *author_format(const struct author *a, char text[AUTHOR_TEXT_SIZE]);
 
 struct tls_context;
 /* Reads PEM files. Refuses certificates that are expired or not yet valid, and a key that does not
- * match. PERMISSION when group or others may read the key file. */
+ * match. PERMISSION when group or others may read the key file. Also NOT_FOUND, INVALID, TLS,
+ * NO_MEMORY or INTERNAL. */
 enum status tls_context_new(const char *ca_file, const char *certificate_file, const char *key_file,
                             struct tls_context **out_c, struct error *e);
 /* Sessions hold a reference, so the memory stays until the last of them is freed. */
@@ -68,7 +69,8 @@ const struct tls_identity *tls_context_identity(const struct tls_context *c);
 struct tls;
 /* alpns ends with NULL and is copied. A client offers only the first. A server accepts any of them,
  * and refuses a client that offers none. A client accepts only the certificate of a node, or
- * with ALPN_MAIL that of a mail host; the caller must compare the name (tls_peer). */
+ * with ALPN_MAIL that of a mail host; the caller must compare the name (tls_peer). Errors: INVALID
+ * or NO_MEMORY. */
 #define TLS_ALPNS_MAX 4
 enum status tls_new(struct tls_context *c, bool server, const char *const *alpns,
                     struct tls **out_t);
@@ -78,11 +80,13 @@ void tls_free(struct tls *t);
  * calls this once with size 0.
  *
  * CLOSED on a clean end, TLS on a failure (tls_error_text). In TLS 1.3 a client is ready before the
- * server has checked its certificate. So a refusal may arrive as TLS from a later call. */
+ * server has checked its certificate. So a refusal may arrive as TLS from a later call. TOO_BIG or
+ * NO_MEMORY when a buffer can't grow. */
 enum status tls_receive(struct tls *t, const uint8_t *data, size_t size, struct buffer *plain,
                         struct buffer *cipher);
 /* Encrypts plaintext and appends it to `cipher`, in records of up to 16 KiB. Each call makes at
- * least one record, so send many small frames in one call. BUSY before the handshake is done. */
+ * least one record, so send many small frames in one call. BUSY before the handshake is done. Also
+ * TLS, TOO_BIG or NO_MEMORY. */
 enum status tls_send(struct tls *t, const uint8_t *data, size_t size, struct buffer *cipher);
 bool tls_ready(const struct tls *t); /* handshake done, peer verified */
 const char *tls_alpn(const struct tls *t);

@@ -11,6 +11,7 @@
 #define TLS_DIGEST_SIZE 32
 
 struct tls_digest;
+/* New and finish fail with NO_MEMORY. */
 enum status tls_digest_new(struct tls_digest **out_d);
 void tls_digest_update(struct tls_digest *d, struct bytes b);
 enum status tls_digest_finish(struct tls_digest *d, uint8_t out_sum[TLS_DIGEST_SIZE]);

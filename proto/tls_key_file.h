@@ -7,7 +7,7 @@
 #include "base/error.h"
 
 /* PERMISSION when group or others may read the file. The sentence has the command that corrects
- * it. */
+ * it. Also NOT_FOUND, IO, INVALID or NO_MEMORY. */
 enum status tls_key_open(const char *path, FILE **out_file, struct error *e);
 
 #endif

@@ -18,6 +18,6 @@ void *unpack(const ProtobufCMessageDescriptor *d, ProtobufCAllocator *allocator,
              uint32_t fields_max);
 /* The other way. NULL: no memory. */
 struct block *pack_block(const ProtobufCMessage *m);
-enum status pack_append(const ProtobufCMessage *m, struct buffer *out);
+enum status pack_append(const ProtobufCMessage *m, struct buffer *out); /* TOO_BIG or NO_MEMORY */
 
 #endif

@@ -5,35 +5,35 @@
 #include "base/status.h"
 #include "base/text.h"
 
-/* ---- troubles of feeds ---- */
+/* ---- problems of feeds ---- */
 
-static const char *const trouble_ids[] = {
-    [TROUBLE_USER] = "MQ-FEED-USER",
-    [TROUBLE_USER_STUCK] = "MQ-FEED-USER-STUCK",
-    [TROUBLE_INBOX_REPLACED] = "MQ-FEED-INBOX-REPLACED",
-    [TROUBLE_UNASSIGNED] = "MQ-FEED-UNASSIGNED",
-    [TROUBLE_SWEEP] = "MQ-FEED-SWEEP",
-    [TROUBLE_POSITION] = "MQ-FEED-POSITION",
-    [TROUBLE_USERS_MAX] = "MQ-FEED-USERS-MAX",
-    [TROUBLE_QUEUE_UNASSIGNED] = "MQ-FEED-QUEUE-UNASSIGNED",
-    [TROUBLE_QUEUE_POSTFIX] = "MQ-FEED-QUEUE-POSTFIX",
-    [TROUBLE_QUEUE_SWEEP] = "MQ-FEED-QUEUE-SWEEP",
-    [TROUBLE_QUEUE_LOG] = "MQ-FEED-QUEUE-LOG",
-    [TROUBLE_QUEUE_GAP] = "MQ-FEED-QUEUE-GAP",
-    [TROUBLE_QUEUE_WORDLESS] = "MQ-FEED-QUEUE-WORDLESS",
-    [TROUBLE_QUEUE_LEASE] = "MQ-FEED-QUEUE-LEASE",
-    [TROUBLE_QUEUE_REFUSED] = "MQ-FEED-QUEUE-REFUSED",
-    [TROUBLE_QUEUE_FULL] = "MQ-FEED-QUEUE-FULL",
-    [TROUBLE_USER_NAME] = "MQ-FEED-USER-NAME",
-    [TROUBLE_MESSAGE] = "MQ-FEED-MESSAGE",
-    [TROUBLE_SAME_GUID] = "MQ-FEED-SAME-GUID",
-    [TROUBLE_DOVECOT] = "MQ-FEED-DOVECOT",
-    [TROUBLE_QUEUE_DOWN] = "MQ-FEED-QUEUE-DOWN",
-    [TROUBLE_DIVERGED] = "MQ-FEED-DIVERGED",
-    [TROUBLE_USER_UNKNOWN] = "MQ-FEED-USER-UNKNOWN",
-    [TROUBLE_NAMESPACE] = "MQ-FEED-NAMESPACE",
-    [TROUBLE_COPY] = "MQ-COPY-USER",
-    [TROUBLE_COPY_FEED] = "MQ-COPY-FEED",
+static const char *const problem_ids[] = {
+    [PROBLEM_USER] = "MQ-FEED-USER",
+    [PROBLEM_USER_STUCK] = "MQ-FEED-USER-STUCK",
+    [PROBLEM_INBOX_REPLACED] = "MQ-FEED-INBOX-REPLACED",
+    [PROBLEM_UNASSIGNED] = "MQ-FEED-UNASSIGNED",
+    [PROBLEM_SWEEP] = "MQ-FEED-SWEEP",
+    [PROBLEM_POSITION] = "MQ-FEED-POSITION",
+    [PROBLEM_USERS_MAX] = "MQ-FEED-USERS-MAX",
+    [PROBLEM_QUEUE_UNASSIGNED] = "MQ-FEED-QUEUE-UNASSIGNED",
+    [PROBLEM_QUEUE_POSTFIX] = "MQ-FEED-QUEUE-POSTFIX",
+    [PROBLEM_QUEUE_SWEEP] = "MQ-FEED-QUEUE-SWEEP",
+    [PROBLEM_QUEUE_LOG] = "MQ-FEED-QUEUE-LOG",
+    [PROBLEM_QUEUE_GAP] = "MQ-FEED-QUEUE-GAP",
+    [PROBLEM_QUEUE_WORDLESS] = "MQ-FEED-QUEUE-WORDLESS",
+    [PROBLEM_QUEUE_LEASE] = "MQ-FEED-QUEUE-LEASE",
+    [PROBLEM_QUEUE_REFUSED] = "MQ-FEED-QUEUE-REFUSED",
+    [PROBLEM_QUEUE_FULL] = "MQ-FEED-QUEUE-FULL",
+    [PROBLEM_USER_NAME] = "MQ-FEED-USER-NAME",
+    [PROBLEM_MESSAGE] = "MQ-FEED-MESSAGE",
+    [PROBLEM_SAME_GUID] = "MQ-FEED-SAME-GUID",
+    [PROBLEM_DOVECOT] = "MQ-FEED-DOVECOT",
+    [PROBLEM_QUEUE_DOWN] = "MQ-FEED-QUEUE-DOWN",
+    [PROBLEM_DIVERGED] = "MQ-FEED-DIVERGED",
+    [PROBLEM_USER_UNKNOWN] = "MQ-FEED-USER-UNKNOWN",
+    [PROBLEM_NAMESPACE] = "MQ-FEED-NAMESPACE",
+    [PROBLEM_COPY] = "MQ-COPY-USER",
+    [PROBLEM_COPY_FEED] = "MQ-COPY-FEED",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -57,220 +57,220 @@ static const char *const trouble_ids[] = {
 /* The parameters come in their order: %n the next name; the next number as %u a number, %d a span
  * of ms, %t a Unix time in ms, %s an enum status. In a hint %n is a word of a command.
  * {one|many} follows the number before it. */
-static const struct trouble_row {
-    enum trouble_kind kind;
-    enum trouble_cause cause;
+static const struct problem_row {
+    enum problem_kind kind;
+    enum problem_cause cause;
     const char *text, *hint;
-} trouble_rows[] = {
-    {TROUBLE_USER, CAUSE_NONE, "the mail of this user could not be reported %u times in a row",
+} problem_rows[] = {
+    {PROBLEM_USER, CAUSE_NONE, "the mail of this user could not be reported %u times in a row",
      LOOK_AT_USER},
-    {TROUBLE_USER, CAUSE_SILENT,
+    {PROBLEM_USER, CAUSE_SILENT,
      "the mail of this user could not be reported %u times in a row: Dovecot hangs", LOOK_AT_USER},
-    {TROUBLE_USER, CAUSE_REFUSED,
+    {PROBLEM_USER, CAUSE_REFUSED,
      "the mail of this user could not be reported %u times in a row: the cluster refuses a report: "
      "%s",
      LOOK_AT_USER},
-    {TROUBLE_USER, CAUSE_UNLISTED,
+    {PROBLEM_USER, CAUSE_UNLISTED,
      "the mail of this user could not be reported %u times in a row: Dovecot does not list all "
      "mailboxes of this user",
      LOOK_AT_USER},
-    {TROUBLE_USER, CAUSE_UNREAD,
+    {PROBLEM_USER, CAUSE_UNREAD,
      "the mail of this user could not be reported %u times in a row: %u {mailbox|mailboxes} could "
      "not be read{:|; one is} %n",
      LOOK_AT_USER},
-    {TROUBLE_USER, CAUSE_UNINDEXED,
+    {PROBLEM_USER, CAUSE_UNINDEXED,
      "%u visits in a row failed: Dovecot has the indexes of %u {mailbox|mailboxes} in memory only, "
      "so the feed cannot see what changes there; one is %n",
      "the log of Dovecot on that host says why. Make room on the volume of its indexes. If "
      "mail_location has INDEX=MEMORY, put a directory there"},
-    {TROUBLE_USER, CAUSE_UIDS_REUSED,
+    {PROBLEM_USER, CAUSE_UIDS_REUSED,
      "%u visits in a row failed: in %u {mailbox|mailboxes} new messages have the numbers (UIDs) of "
      "old ones, so they are not recorded, and mail programs may show wrong ones. One is %n",
      "this happens after a backup was restored. Give the mailbox another UIDVALIDITY on that host: "
      "doveadm mailbox update --uid-validity NUMBER. docs/messages.md says how"},
-    {TROUBLE_USER, CAUSE_DIED,
+    {PROBLEM_USER, CAUSE_DIED,
      "the mail of this user could not be reported %u times in a row: the IMAP session ends at "
      "mailbox %n",
      LOOK_AT_USER},
-    {TROUBLE_USER, CAUSE_NO_INBOX,
+    {PROBLEM_USER, CAUSE_NO_INBOX,
      "%u visits in a row failed: Dovecot lists no INBOX of this user, so nothing is sure",
      "run doveadm mailbox list -u USER on that host; has a namespace inbox = yes?"},
-    {TROUBLE_USER, CAUSE_FULL,
+    {PROBLEM_USER, CAUSE_FULL,
      "the mail of this user could not be reported %u times in a row: the cluster has no room for "
      "more of this host",
      GIVE_BACK},
-    {TROUBLE_USER_STUCK, CAUSE_NONE,
+    {PROBLEM_USER_STUCK, CAUSE_NONE,
      "Dovecot has not answered for %d. No process was seen that holds a lock",
      "look at this user with doveadm on that host"},
-    {TROUBLE_USER_STUCK, CAUSE_LOCKED,
+    {PROBLEM_USER_STUCK, CAUSE_LOCKED,
      "Dovecot has not answered for %d: pid %u, %d old, holds the lock; its command: %n",
      "look at this process. If you end it, the mail of this user goes on"},
-    {TROUBLE_USER_STUCK, CAUSE_LOCKED_FILE,
+    {PROBLEM_USER_STUCK, CAUSE_LOCKED_FILE,
      "Dovecot has not answered for %d: pid %u, %d old, holds %n; its command: %n",
      "look at this process. If you end it, the mail of this user goes on"},
-    {TROUBLE_USER_STUCK, CAUSE_LOCKED_FAR,
+    {PROBLEM_USER_STUCK, CAUSE_LOCKED_FAR,
      "Dovecot has not answered for %d: pid %u on host %n holds %n",
      "look at this process. If you end it, the mail of this user goes on"},
-    {TROUBLE_INBOX_REPLACED, CAUSE_NONE,
+    {PROBLEM_INBOX_REPLACED, CAUSE_NONE,
      "the INBOX is gone or was replaced. Perhaps the mail store is not mounted. Nothing of this "
      "user is reported as deleted",
      "mount the mail store. If its disk is lost: clusterctl copy restore USER --plan. If the "
      "change "
      "is intended, set [dovecot] inbox_replaced = delete for one start of the feed"},
-    {TROUBLE_UNASSIGNED, CAUSE_NONE,
+    {PROBLEM_UNASSIGNED, CAUSE_NONE,
      "%u {user has|users have} no shard, so {its|their} mail is not recorded{:|; one is} %n",
      "clusterctl user assign %n SHARD"},
-    {TROUBLE_SWEEP, CAUSE_NONE, "the last look at all mailboxes failed: %s",
+    {PROBLEM_SWEEP, CAUSE_NONE, "the last look at all mailboxes failed: %s",
      "look at the log of mailfeed on that host"},
-    {TROUBLE_SWEEP, CAUSE_NO_LIST, "Dovecot cannot list its users, so no mail is recorded",
+    {PROBLEM_SWEEP, CAUSE_NO_LIST, "Dovecot cannot list its users, so no mail is recorded",
      "some user databases cannot do that, such as `static`. Write the names into a file, one a "
      "line, "
      "set [dovecot] users_file in mailfeed.conf, and restart mailfeed"},
-    {TROUBLE_POSITION, CAUSE_NONE,
+    {PROBLEM_POSITION, CAUSE_NONE,
      "the cluster refuses the mail store %n, because another site has a store of this name",
      "give this mail host a certificate with a store name that no other site uses: clusterctl cert "
      "issue host HOST --site SITE --store STORE"},
-    {TROUBLE_POSITION, CAUSE_FULL, "the cluster has no room for the store %n of this host",
+    {PROBLEM_POSITION, CAUSE_FULL, "the cluster has no room for the store %n of this host",
      GIVE_BACK},
-    {TROUBLE_USERS_MAX, CAUSE_NONE,
+    {PROBLEM_USERS_MAX, CAUSE_NONE,
      "the mail of %u {user|users} is not recorded, because [feed] users_max is %u",
      "raise [feed] users_max"},
-    {TROUBLE_QUEUE_UNASSIGNED, CAUSE_NONE,
+    {PROBLEM_QUEUE_UNASSIGNED, CAUSE_NONE,
      "the mail queue of %n has no shard, so it is not recorded",
      "clusterctl queue assign %n SHARD"},
-    {TROUBLE_QUEUE_POSTFIX, CAUSE_NONE, "the queue of this Postfix is not followed: postconf fails",
+    {PROBLEM_QUEUE_POSTFIX, CAUSE_NONE, "the queue of this Postfix is not followed: postconf fails",
      LOOK_AT_POSTCONF},
-    {TROUBLE_QUEUE_POSTFIX, CAUSE_SILENT,
+    {PROBLEM_QUEUE_POSTFIX, CAUSE_SILENT,
      "the queue of this Postfix is not followed: postconf hangs", LOOK_AT_POSTCONF},
-    {TROUBLE_QUEUE_POSTFIX, CAUSE_NAME_TAKEN,
+    {PROBLEM_QUEUE_POSTFIX, CAUSE_NAME_TAKEN,
      "the queue of this Postfix is not followed: another one is named %n, too",
      "give each instance a multi_instance_name in its main.cf"},
-    {TROUBLE_QUEUE_POSTFIX, CAUSE_NO_NAME,
+    {PROBLEM_QUEUE_POSTFIX, CAUSE_NO_NAME,
      "the queue of the Postfix of %n is not followed: the last part of its directory is too long "
      "or cannot be a name",
      NAME_THOSE},
-    {TROUBLE_QUEUE_POSTFIX, CAUSE_TOO_MANY,
+    {PROBLEM_QUEUE_POSTFIX, CAUSE_TOO_MANY,
      "the queue of the Postfix of %n is not followed, because mailfeed follows at most %u "
      "instances",
      NAME_THOSE},
-    {TROUBLE_QUEUE_POSTFIX, CAUSE_NOT_ADDED, "the queue of the Postfix of %n is not followed: %s",
+    {PROBLEM_QUEUE_POSTFIX, CAUSE_NOT_ADDED, "the queue of the Postfix of %n is not followed: %s",
      NAME_THOSE},
-    {TROUBLE_QUEUE_POSTFIX, CAUSE_INSTANCES,
+    {PROBLEM_QUEUE_POSTFIX, CAUSE_INSTANCES,
      "postmulti -l fails, hangs, or names no instance, so new instances are not followed",
      "set [postfix] config_directories"},
-    {TROUBLE_QUEUE_SWEEP, CAUSE_NONE,
+    {PROBLEM_QUEUE_SWEEP, CAUSE_NONE,
      "postqueue did not list the whole queue: it failed or was cut off",
      "run postqueue -c DIRECTORY -j on that host"},
-    {TROUBLE_QUEUE_SWEEP, CAUSE_SILENT,
+    {PROBLEM_QUEUE_SWEEP, CAUSE_SILENT,
      "postqueue did not list the whole queue: it hangs, and has printed nothing for %d",
      "run postqueue -c DIRECTORY -j on that host, and check its disk"},
-    {TROUBLE_QUEUE_LOG, CAUSE_NONE,
+    {PROBLEM_QUEUE_LOG, CAUSE_NONE,
      "the log %n cannot be read (%s), so it is not known what becomes of messages that leave the "
      "queue",
      "set [postfix] log to the file that Postfix writes, and let mailfeed read it"},
-    {TROUBLE_QUEUE_GAP, CAUSE_NONE,
+    {PROBLEM_QUEUE_GAP, CAUSE_NONE,
      "lines of the log %n from about %t to %t may have been missed. The outcome of messages that "
      "left the queue then may be unknown",
      "there is nothing to do for these messages. For the future, keep one rotated log uncompressed "
      "(delaycompress)"},
-    {TROUBLE_QUEUE_WORDLESS, CAUSE_NONE,
+    {PROBLEM_QUEUE_WORDLESS, CAUSE_NONE,
      "messages leave the queue, but the log %n has no line of %n. Their outcome is unknown",
      "check that this Postfix writes to this log. Set [postfix] log to its file, or to journal"},
-    {TROUBLE_QUEUE_WORDLESS, CAUSE_STRANGE,
+    {PROBLEM_QUEUE_WORDLESS, CAUSE_STRANGE,
      "messages leave the queue, but mailfeed does not understand the lines of the log %n. Their "
      "outcome is unknown. One line begins with %n",
      "let the syslog daemon write lines in its default format, or set [postfix] log = journal"},
-    {TROUBLE_QUEUE_LEASE, CAUSE_NONE, "another feed reports this queue: %n",
+    {PROBLEM_QUEUE_LEASE, CAUSE_NONE, "another feed reports this queue: %n",
      "run one mailfeed on each host: stop the other one, or give each its own certificate "
      "(clusterctl cert issue host)"},
-    {TROUBLE_QUEUE_REFUSED, CAUSE_NONE, "the cluster refused a report of the queue: %s",
+    {PROBLEM_QUEUE_REFUSED, CAUSE_NONE, "the cluster refused a report of the queue: %s",
      "check that feed and nodes run the same release. The log of mailfeed on that host says what "
      "was refused"},
-    {TROUBLE_QUEUE_REFUSED, CAUSE_FULL,
+    {PROBLEM_QUEUE_REFUSED, CAUSE_FULL,
      "this queue is not recorded: the cluster has no room for more of this host", GIVE_BACK},
-    {TROUBLE_QUEUE_FULL, CAUSE_NONE,
+    {PROBLEM_QUEUE_FULL, CAUSE_NONE,
      "the queue has more than %u messages, or this host has no memory for them",
      "look at the queue. Messages above this number are not recorded"},
-    {TROUBLE_SAME_GUID, CAUSE_NONE,
+    {PROBLEM_SAME_GUID, CAUSE_NONE,
      "mailbox %n is not recorded: it has the GUID of mailbox %n, so it is a copy of its files, or "
      "an "
      "alias",
      "if it is a copy: make a new mailbox, move the messages there with doveadm move, and delete "
      "it"},
-    {TROUBLE_MESSAGE, CAUSE_NONE,
+    {PROBLEM_MESSAGE, CAUSE_NONE,
      "Dovecot cannot read a message in mailbox %n: UID %u. The record has it without its size",
      LOOK_AT_MESSAGE},
-    {TROUBLE_MESSAGE, CAUSE_SEVERAL,
+    {PROBLEM_MESSAGE, CAUSE_SEVERAL,
      "Dovecot cannot read messages in mailbox %n: UIDs from %u to %u. The record has them without "
      "their sizes",
      LOOK_AT_MESSAGE},
-    {TROUBLE_USER_NAME, CAUSE_NONE,
+    {PROBLEM_USER_NAME, CAUSE_NONE,
      "the mail of %u {user|users} is not recorded, because doveadm would misunderstand {its "
      "name:|their names; one is} %n",
      "rename them: use UTF-8 without control characters, * and ?, no blank at an end, and no - at "
      "the beginning. Or leave them out: [dovecot] exclude_users"},
-    {TROUBLE_USER_UNKNOWN, CAUSE_NONE,
+    {PROBLEM_USER_UNKNOWN, CAUSE_NONE,
      "the file users_file names this user, but Dovecot does not know the user",
-     "correct the name in this file, or remove it. If the user exists, mend Dovecot's user "
+     "correct the name in this file, or remove it. If the user exists, repair Dovecot's user "
      "database"},
-    {TROUBLE_NAMESPACE, CAUSE_NONE,
+    {PROBLEM_NAMESPACE, CAUSE_NONE,
      "the folders of this namespace are not recorded, because Dovecot does not list them (list = "
      "no)",
      "set list = children for this namespace, and reload Dovecot"},
-    {TROUBLE_DOVECOT, CAUSE_NONE,
+    {PROBLEM_DOVECOT, CAUSE_NONE,
      "Dovecot on %n does not answer, so changes of its mailboxes are not recorded",
      "start Dovecot on %n (systemctl start dovecot). Its log says why it ended"},
-    {TROUBLE_DIVERGED, CAUSE_NONE,
+    {PROBLEM_DIVERGED, CAUSE_NONE,
      "the copy of this user at %n has other messages under the same numbers: %u of them are not in "
      "the record",
      "clusterctl copy repair USER --plan brings these messages home, and makes the copy equal"},
-    {TROUBLE_QUEUE_DOWN, CAUSE_NONE, "Postfix on %n does not run, so it delivers no mail",
+    {PROBLEM_QUEUE_DOWN, CAUSE_NONE, "Postfix on %n does not run, so it delivers no mail",
      "start Postfix on %n (systemctl start postfix). Its log says why it ended"},
-    {TROUBLE_COPY, CAUSE_NONE,
+    {PROBLEM_COPY, CAUSE_NONE,
      "the mail of this user is not copied to store %n: %u tries in a row failed", LOOK_AT_COPY},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_DONE,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DONE,
      "some mail of this user is at this site only, although it was copied to store %n",
      "the copy has probably lost these messages: clusterctl copy repair USER --plan. The log of "
      "Dovecot on both hosts names other reasons"},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_NO_HOME,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NO_HOME,
      "the mail of this user is not copied, because the record does not know where its home is",
      "clusterctl home set USER --to STORE"},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_NO_USER,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NO_USER,
      "the mail of this user is not copied, because the Dovecot of store %n does not know the user",
      "create the user there. Both sites need the same user database"},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_UNSURE,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_UNSURE,
      "the mail of this user is not copied to store %n, because no node answers the feed there",
      "check the connection from that mail host to the nodes: clusterctl feed list"},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_DIVERGED,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DIVERGED,
      "store %n has mail of this user that the home never had. New mail is still copied, but "
      "nothing is deleted there",
      "clusterctl store rejoin %n --plan brings it home. If more comes, find out who delivers "
      "there: "
      "mail and logins of this user belong to the home"},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_HOME_LOST,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_HOME_LOST,
      "the mail of this user is not copied to store %n, because the home has lost mail, and the "
      "record does not know why",
      "look whether the mail store of the home is complete. clusterctl held list names held "
      "deletions"},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_REPLACED,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_REPLACED,
      "the mail of this user is not copied, because the INBOX at home and that in store %n are two "
      "different mailboxes",
      "look whether the mail store of the home is mounted. If its disk is lost: clusterctl copy "
      "restore USER --plan. If the INBOX at home is the right one, see docs/copying.md"},
-    {TROUBLE_COPY, CAUSE_COPY + MAIL_END_SAME_STORAGE,
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_SAME_STORAGE,
      "the mail exists only once: the host of store %n sees the same files as this one",
      "give each site a storage of its own. Two hosts that mount the same one are one mail store"},
-    {TROUBLE_COPY_FEED, CAUSE_NONE, "no mail is copied: the feed of store %n does not answer at %n",
+    {PROBLEM_COPY_FEED, CAUSE_NONE, "no mail is copied: the feed of store %n does not answer at %n",
      "check that mailfeed runs there, and that the firewall lets this host "
      "through"},
 };
 
 /* The row without a cause stands for causes that this version does not know. */
-static const struct trouble_row *trouble_row(const Mq__FeedTrouble *t)
+static const struct problem_row *problem_row(const Mq__FeedProblem *t)
 {
-    const struct trouble_row *found = NULL;
-    for (size_t i = 0; i < sizeof(trouble_rows) / sizeof(trouble_rows[0]); i++) {
-        const struct trouble_row *row = &trouble_rows[i];
+    const struct problem_row *found = NULL;
+    for (size_t i = 0; i < sizeof(problem_rows) / sizeof(problem_rows[0]); i++) {
+        const struct problem_row *row = &problem_rows[i];
         if (row->kind == t->kind && (row->cause == CAUSE_NONE || row->cause == t->cause)) {
             found = row;
         }
@@ -343,10 +343,10 @@ static void fill(char *out, size_t size, const char *row, struct parameters p, b
     }
 }
 
-void words_of_trouble(const Mq__FeedTrouble *t, struct words *out)
+void words_of_problem(const Mq__FeedProblem *t, struct words *out)
 {
     struct parameters p = {t->names, t->numbers, t->n_names, t->n_numbers};
-    const struct trouble_row *row = trouble_row(t);
+    const struct problem_row *row = problem_row(t);
     if (row == NULL) {
         struct sentence s;
         out->id = "MQ-FEED-UNKNOWN";
@@ -355,21 +355,21 @@ void words_of_trouble(const Mq__FeedTrouble *t, struct words *out)
         out->hint[0] = '\0';
         return;
     }
-    out->id = trouble_ids[row->kind];
+    out->id = problem_ids[row->kind];
     fill(out->text, sizeof(out->text), row->text, p, false);
     fill(out->hint, sizeof(out->hint), row->hint, p, true);
 }
 
 /* ---- states of nodes ---- */
 
-void words_of_replica(uint32_t state, uint32_t copied_percent, const char *details,
+void words_of_replica(uint32_t state, uint32_t fetched_percent, const char *details,
                       struct sentence *out_s)
 {
     static const char *const names[] = {"opening",          "ok",      "installing", "restarting",
                                         "environment lost", "stopped", "OUTDATED",   "AMNESIA",
                                         "refused",          "closed"};
     if (state == SHARD_INSTALLING) {
-        sentence_add(out_s, "installing %u%%", copied_percent);
+        sentence_add(out_s, "installing %u%%", fetched_percent);
     } else if (state > SHARD_CLOSED) {
         sentence_add(out_s, "in state %u, which this version does not know", state);
     } else {
@@ -415,14 +415,15 @@ const char *words_lag_course(uint32_t course)
 
 const char *words_operation(uint32_t kind)
 {
-    static const char *const names[] = {"unknown", "copy", "checkpoint", "verify", "verify --deep"};
+    static const char *const names[] = {"unknown", "snapshot", "checkpoint", "verify",
+                                        "verify --deep"};
     return kind <= OPERATION_VERIFY_DEEP ? names[kind] : "unknown";
 }
 
 const char *words_operation_unit(uint32_t kind)
 {
-    return kind == OPERATION_COPY                                      ? "bytes"
-           : kind == OPERATION_VERIFY || kind == OPERATION_VERIFY_DEEP ? "copies"
+    return kind == OPERATION_SNAPSHOT                                  ? "bytes"
+           : kind == OPERATION_VERIFY || kind == OPERATION_VERIFY_DEEP ? "replicas"
                                                                        : "";
 }
 
@@ -434,10 +435,10 @@ const char *words_mail_end(uint32_t end)
     return end < MAIL_ENDS ? names[end] : "unknown";
 }
 
-const char *words_mend(uint32_t mend)
+const char *words_repair(uint32_t repair)
 {
     static const char *const names[] = {"none", "repair", "restore", "seed"};
-    return mend < MENDS ? names[mend] : "unknown";
+    return repair < REPAIRS ? names[repair] : "unknown";
 }
 
 const char *words_durability(bool cross_site)

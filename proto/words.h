@@ -1,6 +1,6 @@
 /* Programs tell each other numbers and names; here they become sentences, for every screen.
  *
- *   a feed sends mq.FeedTrouble {kind, cause, names, numbers} -> words_of_trouble() -> a sentence
+ *   a feed sends mq.FeedProblem {kind, cause, names, numbers} -> words_of_problem() -> a sentence
  *   a node sends mq.ReplicaView {state, details, ...} -> words_of_replica() -> "refused: ..."
  *
  * Each sentence and each hint stands in words.c and in no message, so that a program with a stolen
@@ -16,42 +16,42 @@
 #include "proto/api.pb-c.h"
 #include "proto/states.h"
 
-#define TROUBLE_NAMES_MAX   2u
-#define TROUBLE_NUMBERS_MAX 3u
+#define PROBLEM_NAMES_MAX   2u
+#define PROBLEM_NUMBERS_MAX 3u
 
 /* These numbers travel: only append. */
-enum trouble_kind {
-    TROUBLE_USER = 1,
-    TROUBLE_USER_STUCK,
-    TROUBLE_INBOX_REPLACED,
-    TROUBLE_UNASSIGNED,
-    TROUBLE_SWEEP,
-    TROUBLE_POSITION,
-    TROUBLE_USERS_MAX,
-    TROUBLE_QUEUE_UNASSIGNED,
-    TROUBLE_QUEUE_POSTFIX,
-    TROUBLE_QUEUE_SWEEP,
-    TROUBLE_QUEUE_LOG,
-    TROUBLE_QUEUE_GAP,
-    TROUBLE_QUEUE_WORDLESS,
-    TROUBLE_QUEUE_LEASE,
-    TROUBLE_QUEUE_REFUSED,
-    TROUBLE_QUEUE_FULL,
-    TROUBLE_USER_NAME,
-    TROUBLE_MESSAGE,
-    TROUBLE_SAME_GUID,
-    TROUBLE_DOVECOT,
-    TROUBLE_QUEUE_DOWN,
-    TROUBLE_DIVERGED,
-    TROUBLE_USER_UNKNOWN,
-    TROUBLE_NAMESPACE,
-    TROUBLE_COPY,      /* of one user */
-    TROUBLE_COPY_FEED, /* of all */
-    TROUBLE_KINDS
+enum problem_kind {
+    PROBLEM_USER = 1,
+    PROBLEM_USER_STUCK,
+    PROBLEM_INBOX_REPLACED,
+    PROBLEM_UNASSIGNED,
+    PROBLEM_SWEEP,
+    PROBLEM_POSITION,
+    PROBLEM_USERS_MAX,
+    PROBLEM_QUEUE_UNASSIGNED,
+    PROBLEM_QUEUE_POSTFIX,
+    PROBLEM_QUEUE_SWEEP,
+    PROBLEM_QUEUE_LOG,
+    PROBLEM_QUEUE_GAP,
+    PROBLEM_QUEUE_WORDLESS,
+    PROBLEM_QUEUE_LEASE,
+    PROBLEM_QUEUE_REFUSED,
+    PROBLEM_QUEUE_FULL,
+    PROBLEM_USER_NAME,
+    PROBLEM_MESSAGE,
+    PROBLEM_SAME_GUID,
+    PROBLEM_DOVECOT,
+    PROBLEM_QUEUE_DOWN,
+    PROBLEM_DIVERGED,
+    PROBLEM_USER_UNKNOWN,
+    PROBLEM_NAMESPACE,
+    PROBLEM_COPY,      /* of one user */
+    PROBLEM_COPY_FEED, /* of all */
+    PROBLEM_KINDS
 };
 
 /* Of some kinds there are several sentences. These numbers travel, too. */
-enum trouble_cause {
+enum problem_cause {
     CAUSE_NONE,
     CAUSE_SILENT,      /* a program does not answer; numbers: the last one is how long, in ms */
     CAUSE_REFUSED,     /* by the cluster; numbers: the last one is an enum status */
@@ -66,7 +66,7 @@ enum trouble_cause {
     CAUSE_TOO_MANY,    /* names: the directory; numbers: how many there may be */
     CAUSE_NOT_ADDED,   /* names: the directory; numbers: an enum status */
     CAUSE_INSTANCES,   /* postmulti does not name the instances */
-    CAUSE_FULL,        /* the host has its share of what the cluster keeps (docs/shares.md) */
+    CAUSE_FULL,        /* the host has used up its allowance (docs/allowances.md) */
     CAUSE_STRANGE,     /* names: the log, one of its lines that is not understood */
     CAUSE_NO_INBOX,    /* nor any other mailbox, often */
     CAUSE_SEVERAL,     /* numbers: the first and the last of them */
@@ -82,11 +82,11 @@ struct words {
     char hint[300]; /* may be empty */
 };
 
-void words_of_trouble(const Mq__FeedTrouble *t, struct words *out);
+void words_of_problem(const Mq__FeedProblem *t, struct words *out);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */
 /* "ok", "installing 41%", "refused: its log makes no sense". */
-void words_of_replica(uint32_t state, uint32_t copied_percent, const char *details,
+void words_of_replica(uint32_t state, uint32_t fetched_percent, const char *details,
                       struct sentence *out_s);
 /* "ok", "stopping", or what a node without a cluster waits for. */
 void words_of_node(uint32_t state, const char *details, struct sentence *out_s);
@@ -97,7 +97,7 @@ const char *words_lag_course(uint32_t course);
 const char *words_operation(uint32_t kind);
 const char *words_operation_unit(uint32_t kind);
 const char *words_mail_end(uint32_t end);
-const char *words_mend(uint32_t mend);
+const char *words_repair(uint32_t repair);
 const char *words_durability(bool cross_site);
 
 #endif

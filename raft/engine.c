@@ -1,10 +1,10 @@
 /* Drives libraft's raft_step() for one shard replica, by the rules U1 to U22 of
  * docs/design/engine.md.
  *
- * Normal path: an event comes in -> guards refuse, change or cut everything that is malformed or
- * would meet a fault of the library (guard.c) -> raft_step() -> carry_out() gets its update, in our
- * own terms, before the next step. A refusal changes nothing. After any other failure the caller
- * must end the process.
+ * Normal path: an event comes in -> workarounds refuse, change or cut everything that is malformed
+ * or would meet a fault of the library (workaround.c) -> raft_step() -> carry_out() gets its
+ * update, in our own terms, before the next step. A refusal changes nothing. After any other
+ * failure the caller must end the process.
  *
  * Memory: the library keeps only index and term of entries, and the decoded changes of members. So
  * commands go in without their bytes. The entries of an update are found again by their place in
@@ -196,7 +196,7 @@ enum status engine_start(struct engine *e, uint64_t now_ms, const struct engine_
 
 uint64_t engine_deadline_ms(const struct engine *e)
 {
-    return e->started ? guard_timer(&e->raft, e->last_tick) : UINT64_MAX;
+    return e->started ? workaround_timer(&e->raft, e->last_tick) : UINT64_MAX;
 }
 
 /* True when the next step would make us leader without a new term (F2). */
@@ -205,7 +205,7 @@ bool engine_elects_itself(const struct engine *e)
     const struct raft *r = &e->raft;
 
     return r->state == RAFT_FOLLOWER && !r->snapshot.installing &&
-           r->last_stored == guard_last_index(r) && guard_solo(r);
+           r->last_stored == workaround_last_index(r) && workaround_solo(r);
 }
 
 enum status engine_tick(struct engine *e, uint64_t now_ms)
@@ -243,7 +243,7 @@ enum status engine_persisted(struct engine *e, uint64_t now_ms, uint64_t index)
         e->raft.state == RAFT_CANDIDATE) {
         return OK;
     }
-    must(index <= guard_last_index(&e->raft));
+    must(index <= workaround_last_index(&e->raft));
     step.event.persisted_entries.index = index;
     return engine_step_run(e, &step);
 }
@@ -269,7 +269,7 @@ enum status engine_snapshot_taken(struct engine *e, uint64_t now_ms,
     if (s->index <= e->raft.trail.snapshot.index) {
         return STATUS_EXISTS;
     }
-    if (guard_term_of(&e->raft, s->index) != s->term) {
+    if (workaround_term_of(&e->raft, s->index) != s->term) {
         return STATUS_INVALID;
     }
     status = engine_configuration_in(engine_block_bytes(s->configuration), &to->configuration);
@@ -364,7 +364,7 @@ static enum status change_allowed(const struct engine *e, const struct engine_en
     if (!one_step(&now, &next)) {
         return STATUS_INVALID;
     }
-    return guard_noop_committed(&e->raft) ? OK : STATUS_BUSY;
+    return workaround_noop_committed(&e->raft) ? OK : STATUS_BUSY;
 }
 
 enum status engine_submit(struct engine *e, uint64_t now_ms, const struct engine_entry *entries,
@@ -383,7 +383,7 @@ enum status engine_submit(struct engine *e, uint64_t now_ms, const struct engine
         return STATUS_INVALID;
     }
     if (n > e->options.inflight_max ||
-        guard_last_index(&e->raft) + n > e->raft.commit_index + e->options.inflight_max) {
+        workaround_last_index(&e->raft) + n > e->raft.commit_index + e->options.inflight_max) {
         return STATUS_FULL;
     }
     for (uint32_t i = 0; i < n; i++) {
@@ -411,7 +411,7 @@ enum status engine_submit(struct engine *e, uint64_t now_ms, const struct engine
 
 bool engine_needs_barrier(const struct engine *e)
 {
-    return e->started && guard_noop_missing(&e->raft);
+    return e->started && workaround_noop_missing(&e->raft);
 }
 
 enum status engine_transfer(struct engine *e, uint64_t now_ms, uint64_t to_replica)
@@ -433,7 +433,7 @@ enum status engine_heartbeat(const struct engine *e, uint64_t to_replica,
                              struct engine_message *out_m)
 {
     uint64_t match = engine_match(e, to_replica);
-    uint64_t term = match > 0 ? guard_term_of(&e->raft, match) : 0;
+    uint64_t term = match > 0 ? workaround_term_of(&e->raft, match) : 0;
 
     if (engine_role_of(e) != ENGINE_LEADER) {
         return STATUS_NOT_LEADER;
@@ -474,7 +474,7 @@ uint64_t engine_commit(const struct engine *e)
 
 uint64_t engine_last_index(const struct engine *e)
 {
-    return guard_last_index(&e->raft);
+    return workaround_last_index(&e->raft);
 }
 
 uint64_t engine_last_stored(const struct engine *e)

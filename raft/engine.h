@@ -1,8 +1,8 @@
 /* The consensus engine of one shard replica, in our own terms. It does no input or output and keeps
  * no payloads. Each event makes a step, and carry_out() gets what the step demands. engine.c drives
- * libraft's raft_step(). guard.c has a guard against each fault of the library (PREV0, PREVOTE,
- * COMMIT, REJECT, STALE, VOTERES, BUSY, NOOP, SPLIT, CONFIRM). docs/design/engine.md explains the
- * rules (U) and faults (F).
+ * libraft's raft_step(). workaround.c keeps away each fault of the library (PREV0,
+ * PREVOTE, COMMIT, REJECT, STALE, VOTERES, BUSY, NOOP, SPLIT, CONFIRM). docs/design/engine.md
+ * explains the rules (U) and faults (F).
  *
  * Normal path: engine_new -> engine_start (from what survived) -> engine_tick, engine_receive,
  * engine_persisted, engine_submit ... -> engine_free. An install always ends with engine_free and a
@@ -13,8 +13,10 @@
  * them is not durable) -> commit index. The update and all in it is borrowed until carry_out
  * returns. carry_out must not call the engine.
  *
- * NOT_LEADER, BUSY and FULL are refusals. After any other failure the engine can't go on, and the
- * caller must end the process (U19). */
+ * NOT_LEADER, BUSY and FULL are refusals. Each function that makes a step (start, tick, receive,
+ * persisted and so on) may also fail with NO_MEMORY or INTERNAL, and with CLOSED before the start.
+ * After a failure that is no refusal the engine can't go on, and the caller must end the process
+ * (U19). */
 #ifndef MQ_RAFT_ENGINE_H
 #define MQ_RAFT_ENGINE_H
 
@@ -46,7 +48,7 @@ struct engine_configuration {
     uint32_t n;
 };
 /* The payload of an ENTRY_CHANGE (libraft's own encoding). INVALID for an empty one, a doubled
- * or zero id, too many. */
+ * or zero id, too many. Errors: NO_MEMORY. */
 enum status engine_configuration_encode(const struct engine_configuration *c,
                                         struct block **out_block);
 /* Any bytes: MALFORMED unless they are such an encoding, whole, of 1..MEMBERS_MAX members. */
@@ -158,11 +160,12 @@ struct engine_start {
  * hostile node could otherwise end all elections. */
 #define ENGINE_TERM_JUMP_MAX (UINT64_C(1) << 32)
 
+/* Errors: INVALID or NO_MEMORY. */
 enum status engine_new(const struct engine_options *o, struct engine **out_engine);
 void engine_free(struct engine *e);
-/* Call it once. CORRUPT, before anything has happened: the log does not reach its snapshot (W6), or
- * its terms or changes make no sense. The first update has the commit index: that of the snapshot,
- * or 1 (U2). */
+/* Call it once. CORRUPT, before anything has happened: the log does not reach its snapshot
+ * (W6), or its terms or changes make no sense. The first update has the commit index: that of the
+ * snapshot, or 1 (U2). */
 enum status engine_start(struct engine *e, uint64_t now_ms, const struct engine_start *s);
 /* The time of the next engine_tick(); earlier ticks are ignored. For a leader it is at least
  * heartbeat / 2 after the last one (F13). */
@@ -180,7 +183,8 @@ enum status engine_persisted(struct engine *e, uint64_t now_ms, uint64_t index);
  * log may remove entries up to engine_first_index() - 1. */
 enum status engine_snapshot_taken(struct engine *e, uint64_t now_ms,
                                   const struct engine_snapshot *s, uint32_t trailing);
-/* Call it for every committed ENTRY_CHANGE, beginning at the snapshot after each start (U12). */
+/* Call it for every committed ENTRY_CHANGE, beginning at the snapshot after each start (U12).
+ * INVALID when the arguments are no such change. */
 enum status engine_configuration_committed(struct engine *e, uint64_t now_ms, uint64_t index,
                                            struct bytes configuration);
 /* Leader only. Submits entries as one batch; payloads are borrowed. NOT_LEADER; BUSY during a
@@ -201,8 +205,8 @@ enum status engine_transfer(struct engine *e, uint64_t now_ms, uint64_t to_repli
 enum status engine_forget_leader(struct engine *e, uint64_t now_ms, uint64_t replica);
 enum status engine_campaign(struct engine *e, uint64_t now_ms);
 bool engine_in_pre_vote(const struct engine *e);
-/* Leader only: makes an empty AppendEntries with prev = match (U22), to be sent now. NOT_LEADER or
- * NOT_FOUND. */
+/* Leader only: makes an empty AppendEntries with prev = match (U22), to be sent now. Errors:
+ * NOT_LEADER or NOT_FOUND. */
 enum status engine_heartbeat(const struct engine *e, uint64_t to_replica,
                              struct engine_message *out_m);
 
@@ -222,20 +226,20 @@ void engine_get_configuration(const struct engine *e, struct engine_configuratio
 /* The entry of that configuration, committed or not. */
 uint64_t engine_change_index(const struct engine *e);
 
-/* Tests switch single guards off by bit to show the fault they hold off
- * (tests/unit/raft/test_guard.c). Product code never calls it. */
-enum engine_guard {
-    GUARD_PREV0 = 1,
-    GUARD_PREVOTE = 2,
-    GUARD_COMMIT = 4,
-    GUARD_REJECT = 8,
-    GUARD_STALE = 16,
-    GUARD_VOTERES = 32,
-    GUARD_BUSY = 64,
-    GUARD_NOOP = 128,
-    GUARD_SPLIT = 256,
-    GUARD_CONFIRM = 512
+/* Tests switch single workarounds off by bit to show the fault they hold off
+ * (tests/unit/raft/test_workaround.c). Product code never calls it. */
+enum engine_workaround {
+    WORKAROUND_PREV0 = 1,
+    WORKAROUND_PREVOTE = 2,
+    WORKAROUND_COMMIT = 4,
+    WORKAROUND_REJECT = 8,
+    WORKAROUND_STALE = 16,
+    WORKAROUND_VOTERES = 32,
+    WORKAROUND_BUSY = 64,
+    WORKAROUND_NOOP = 128,
+    WORKAROUND_SPLIT = 256,
+    WORKAROUND_CONFIRM = 512
 };
-void engine_disable_guards(uint32_t mask); /* process-wide */
+void engine_disable_workarounds(uint32_t mask); /* process-wide */
 
 #endif

@@ -45,9 +45,10 @@ enum status engine_campaign(struct engine *e, uint64_t now_ms)
     struct raft *r = &e->raft;
     bool leaderless = e->started && r->state == RAFT_FOLLOWER &&
                       r->follower_state.current_leader.id == 0 && !r->snapshot.installing &&
-                      r->last_stored == guard_last_index(r);
+                      r->last_stored == workaround_last_index(r);
 
-    if ((!leaderless && !engine_in_pre_vote(e)) || !r->pre_vote || !own_vote(r) || guard_solo(r)) {
+    if ((!leaderless && !engine_in_pre_vote(e)) || !r->pre_vote || !own_vote(r) ||
+        workaround_solo(r)) {
         return STATUS_BUSY;
     }
     engine_time_set(e, now_ms);

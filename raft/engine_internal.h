@@ -9,7 +9,7 @@
 #include <raft.h>
 
 #include "raft/engine.h"
-#include "raft/guard.h"
+#include "raft/workaround.h"
 
 #define ENGINE_INDEX_LIMIT (UINT64_C(1) << 62) /* terms and indexes of sane messages lie below */
 #define ENGINE_ENTRIES_MAX \
@@ -48,9 +48,9 @@ struct engine_step {
 };
 
 /* Makes one raft_step(), and passes its update to carry_out(). Refusals are NOT_LEADER, BUSY, FULL
- * and NOT_FOUND. */
+ * and NOT_FOUND. Failures are NO_MEMORY and INTERNAL. */
 enum status engine_step_run(struct engine *e, struct engine_step *s);
-/* Passes changes to carry_out() that were made without a step. */
+/* Passes changes to carry_out() that were made without a step. Errors: NO_MEMORY. */
 enum status engine_tell(struct engine *e);
 void engine_time_set(struct engine *e, uint64_t now_ms);
 
@@ -65,10 +65,10 @@ bool engine_entries_valid(const struct engine_entry *entries, uint32_t n, uint64
 bool engine_snapshot_valid(const struct engine_snapshot *s);
 void engine_entry_in(const struct engine_entry *from, void *batch, struct raft_entry *to);
 /* Fills scratch. The batch is one small allocation that stands for the bytes the library does
- * not get. */
+ * not get. Errors: NO_MEMORY. */
 enum status engine_entries_in(struct engine *e, const struct engine_entry *entries, uint32_t n);
 /* The library's own form of an encoded configuration that engine_configuration_decode() has
- * accepted. */
+ * accepted. Errors: NO_MEMORY. */
 enum status engine_configuration_in(struct bytes b, struct raft_configuration *out_c);
 
 enum engine_role engine_role_of(const struct engine *e);

@@ -136,14 +136,14 @@ static void message_out(const struct engine *e, const struct raft_message *from,
             break;
         case RAFT_REQUEST_VOTE_RESULT:
             vote_result_out(&from->request_vote_result, m);
-            guard_prevote(&e->raft, m);
+            workaround_prevote(&e->raft, m);
             break;
         case RAFT_APPEND_ENTRIES:
             append_out(&from->append_entries, m);
             break;
         case RAFT_APPEND_ENTRIES_RESULT:
             append_result_out(&from->append_entries_result, m);
-            guard_stale(older, m);
+            workaround_stale(older, m);
             break;
         case RAFT_INSTALL_SNAPSHOT:
             install_out(&from->install_snapshot, e->snapshot_configuration, m);
@@ -209,7 +209,7 @@ static void state_out(struct engine *e, struct engine_update *u)
     u->leader = engine_leader_of(e);
     u->role_changed = u->role != e->told_role || u->leader != e->told_leader;
     if (!e->raft.snapshot.installing) { /* meanwhile it may run ahead of what is there (U10) */
-        commit = guard_commit_max(commit, e->raft.commit_index);
+        commit = workaround_commit_max(commit, e->raft.commit_index);
     }
     u->commit = commit;
     u->commit_changed = commit != e->commit;

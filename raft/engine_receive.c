@@ -1,5 +1,5 @@
 /* Incoming messages. Each is first checked as a whole: a hostile one is MALFORMED and changes
- * nothing. Then it passes the guards and goes to the library.
+ * nothing. Then it passes the workarounds and goes to the library.
  *
  * An AppendEntries may become several parts (SPLIT, CONFIRM). Each part is a message that the
  * leader might have sent. After the checks there are no refusals, so any status of a step but OK is
@@ -34,7 +34,7 @@ static bool append_contradicts(const struct engine *e, const struct engine_messa
         return false;
     }
     for (uint32_t i = 0; index <= committed; i++) {
-        uint64_t own = guard_term_of(&e->raft, index);
+        uint64_t own = workaround_term_of(&e->raft, index);
         if (own != 0 && own != term) {
             return true;
         }
@@ -149,25 +149,25 @@ static enum status receive_append(struct engine *e, const struct engine_message 
         part.append.entries = NULL;
         return append_run(e, &part, true);
     }
-    guard_prev0(&e->raft, &part);
+    workaround_prev0(&e->raft, &part);
     entries = part.append.entries;
     rest = part.append.n;
     for (;;) {
         struct engine_message fed;
         enum status status = OK;
-        uint32_t n = rest > 0 ? guard_split(entries, rest) : 0;
+        uint32_t n = rest > 0 ? workaround_split(entries, rest) : 0;
         part.append.n = n;
         part.append.entries = entries;
-        if (guard_confirm(&e->raft, &part)) {
+        if (workaround_confirm(&e->raft, &part)) {
             status = confirm_run(e);
         }
         fed = part;
-        guard_commit(&e->raft, &fed);
+        workaround_commit(&e->raft, &fed);
         if (status == OK) {
             status = append_run(e, &fed, false);
         }
         if (status != OK || n == rest || e->raft.snapshot.installing ||
-            guard_term_of(&e->raft, part.append.prev_index + n) != entries[n - 1].term) {
+            workaround_term_of(&e->raft, part.append.prev_index + n) != entries[n - 1].term) {
             return status;
         }
         part.append.prev_index += n;
@@ -185,7 +185,7 @@ static enum status receive_install(struct engine *e, const struct engine_message
     struct raft_install_snapshot *i = &to.install_snapshot;
     enum status status;
 
-    if (guard_busy(&e->raft)) {
+    if (workaround_busy(&e->raft)) {
         return OK;
     }
     i->version = m->version;
@@ -215,7 +215,7 @@ static enum status receive_vote(struct engine *e, const struct engine_message *m
         .disrupt_leader = m->vote.disrupt_leader,
         .pre_vote = m->vote.pre_vote,
     };
-    struct raft_server *standby = guard_standby(&e->raft);
+    struct raft_server *standby = workaround_standby(&e->raft);
     if (standby == NULL) {
         return message_run(e, m, &to, &step);
     }
@@ -232,7 +232,7 @@ static enum status receive_vote_result(struct engine *e, const struct engine_mes
     struct engine_step step = {.older = false};
     struct raft_message to = {.type = RAFT_REQUEST_VOTE_RESULT};
 
-    if (guard_voteres(&e->raft)) {
+    if (workaround_voteres(&e->raft)) {
         return OK;
     }
     if (m->vote_result.granted &&
@@ -255,7 +255,7 @@ static enum status receive_append_result(struct engine *e, const struct engine_m
     struct engine_step step = {.older = false};
     struct raft_message to = {.type = RAFT_APPEND_ENTRIES_RESULT};
 
-    if (guard_reject(&e->raft, m)) {
+    if (workaround_reject(&e->raft, m)) {
         return OK;
     }
     to.append_entries_result = (struct raft_append_entries_result){

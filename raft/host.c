@@ -82,7 +82,7 @@ enum status host_open(const struct host_options *o, struct host **out_host, stru
     }
     h->o = *o;
     fill_defaults(&h->o);
-    list_init(&h->copy_sources);
+    list_init(&h->snapshot_sources);
     struct log_options log = {
         .directory = o->log_directory,
         .cluster = o->cluster,
@@ -370,7 +370,7 @@ void host_tick(struct host *h)
     for (uint32_t i = 0; i < h->shards_n && !h->failed; i++) {
         shard_tick(h->shards[i], now);
     }
-    copy_sources_close(h);
+    snapshot_sources_close(h);
     stop_when_ready(h);
 }
 
@@ -412,7 +412,7 @@ void host_close(struct host *h)
         return;
     }
     h->closing = true;
-    copy_sources_close(h);
+    snapshot_sources_close(h);
     for (uint32_t i = 0; i < h->shards_n; i++) {
         shard_free(h->shards[i]);
     }

@@ -15,8 +15,8 @@
  * order. */
 enum channel { CHANNEL_CONTROL = 0, CHANNEL_BULK = 1, CHANNEL_COUNT };
 
-struct copy_fetch;
-struct copy_source;
+struct snapshot_fetch;
+struct snapshot_source;
 
 struct host_options {
     struct uuid cluster;
@@ -56,27 +56,27 @@ struct host_options {
      * for new shards. */
     void (*applied)(void *arg, struct shard *s, uint64_t index);
 
-    /* Copies have a connection of their own. copy_dial: dial copy_fetch_node(f), send
-     * copy_fetch_request(f), pass each frame to copy_fetch_receive, and call copy_fetch_closed at
-     * the end. UNREACHABLE when it can't be tried now. */
-    enum status (*copy_dial)(void *arg, struct copy_fetch *f);
-    void (*copy_hang_up)(void *arg, struct copy_fetch *f); /* close it; no further calls for f */
-    void (*copy_resume)(
-        void *arg,
-        struct copy_fetch *
-            f); /* reading was paused by copy_fetch_receive returning BUSY: give that frame again */
-    /* Source: sends one frame. Call copy_source_written() when it has left, so that only one frame
-     * is in memory. */
-    void (*copy_send)(void *arg, struct copy_source *c, struct block *frame);
-    void (*copy_end)(void *arg,
-                     struct copy_source *
-                         c); /* the source has said all: close the connection after what was sent */
+    /* Snapshots have a connection of their own. snapshot_dial: dial snapshot_fetch_node(f), send
+     * snapshot_fetch_request(f), pass each frame to snapshot_fetch_receive, and call
+     * snapshot_fetch_closed at the end. UNREACHABLE when it can't be tried now. */
+    enum status (*snapshot_dial)(void *arg, struct snapshot_fetch *f);
+    /* Closes the connection. No further call for f comes. */
+    void (*snapshot_hang_up)(void *arg, struct snapshot_fetch *f);
+    /* snapshot_fetch_receive has returned BUSY, which paused the reading. Give that frame again. */
+    void (*snapshot_resume)(void *arg, struct snapshot_fetch *f);
+    /* Source: sends one frame. Call snapshot_source_written() when it has left, so that only one
+     * frame is in memory. */
+    void (*snapshot_send)(void *arg, struct snapshot_source *c, struct block *frame);
+    void (*snapshot_end)(
+        void *arg, struct snapshot_source
+                       *c); /* the source has said all: close the connection after what was sent */
     void *arg;
 };
 
+/* Errors: INVALID, NO_MEMORY, or a failure of log_open(). */
 enum status host_open(const struct host_options *o, struct host **out_host, struct error *e);
-/* Starts a shard; later failures show in its state and in log lines. EXISTS, FULL, PERMISSION (the
- * log was damaged once: this node founds no new shard). */
+/* Starts a shard; later failures show in its state and in log lines. EXISTS, FULL, INVALID,
+ * NOT_FOUND, PERMISSION (the log was damaged once: this node bootstraps no new shard). */
 enum status host_add_shard(struct host *h, const struct shard_options *o, struct error *e);
 /* The shard no longer exists: its replica stops for good, and its entries leave the log. It need
  * not run here. A struct shard stays valid until host_close. */
@@ -95,7 +95,8 @@ struct host_tuning {
 void host_tune(struct host *h, const struct host_tuning *t);
 
 /* Takes FRAME_RAFT and FRAME_READ_* from an authenticated node. Foreign or malformed frames are
- * counted and dropped; the status says why. */
+ * counted and dropped; the status says why: MALFORMED, NO_SHARD, WRONG_EPOCH, WRONG_NODE or
+ * NO_MEMORY. CLOSED: the host has failed or is frozen. */
 enum status host_receive(struct host *h, node_id from, const struct frame *f);
 void host_peer_up(struct host *h, node_id node);
 void host_peer_down(struct host *h, node_id node);
@@ -123,27 +124,28 @@ void host_freeze(struct host *h);
 /* Frees everything. No job may be pending in the executor: run or drop them first. */
 void host_close(struct host *h);
 
-/* Copies, receiving side. */
-node_id copy_fetch_node(const struct copy_fetch *f);
-struct block *copy_fetch_request(
-    struct copy_fetch *f); /* new reference; FRAME_COPY_REQUEST, with where to resume */
-/* OK: the frame was taken. BUSY: keep it, stop reading, and wait for copy_resume. Any other status:
- * close the connection. */
-enum status copy_fetch_receive(struct copy_fetch *f, const struct frame *frame);
-void copy_fetch_closed(struct copy_fetch *f, enum status why);
-/* Copies, sending side. A connection with ALPN mailquorum-copy/1 has received FRAME_COPY_REQUEST.
- * `from` is its authenticated node; 0: an operator's snapshot. DENIED: that node keeps no state of
- * this shard.
+/* Snapshots, receiving side. */
+node_id snapshot_fetch_node(const struct snapshot_fetch *f);
+struct block *snapshot_fetch_request(
+    struct snapshot_fetch *f); /* new reference; FRAME_SNAPSHOT_REQUEST, with where to resume */
+/* OK: the frame was taken. BUSY: keep it, stop reading, and wait for snapshot_resume. MALFORMED,
+ * UNREACHABLE or NO_MEMORY: close the connection. */
+enum status snapshot_fetch_receive(struct snapshot_fetch *f, const struct frame *frame);
+void snapshot_fetch_closed(struct snapshot_fetch *f, enum status why);
+/* Snapshots, sending side. A connection with ALPN mailquorum-snapshot/1 has received
+ * FRAME_SNAPSHOT_REQUEST. `from` is its authenticated node; 0: an operator who saves a backup.
+ * DENIED: that node keeps no state of this shard. Also BUSY, MALFORMED, NO_SHARD, WRONG_CLUSTER,
+ * WRONG_EPOCH or NO_MEMORY.
  *
- * The connection owns the source until copy_source_free, which it may call at any time. */
-enum status copy_source_new(struct host *h, node_id from, const struct frame *request,
-                            struct copy_source **out_c);
-void copy_source_written(struct copy_source *c);
-void copy_source_free(struct copy_source *c);
-shard_id copy_source_shard(const struct copy_source *c);
-void *copy_source_user(struct copy_source *c);
-void copy_source_set_user(struct copy_source *c, void *user);
-void *copy_fetch_user(struct copy_fetch *f);
-void copy_fetch_set_user(struct copy_fetch *f, void *user);
+ * The connection owns the source until snapshot_source_free, which it may call at any time. */
+enum status snapshot_source_new(struct host *h, node_id from, const struct frame *request,
+                                struct snapshot_source **out_c);
+void snapshot_source_written(struct snapshot_source *c);
+void snapshot_source_free(struct snapshot_source *c);
+shard_id snapshot_source_shard(const struct snapshot_source *c);
+void *snapshot_source_user(struct snapshot_source *c);
+void snapshot_source_set_user(struct snapshot_source *c, void *user);
+void *snapshot_fetch_user(struct snapshot_fetch *f);
+void snapshot_fetch_set_user(struct snapshot_fetch *f, void *user);
 
 #endif

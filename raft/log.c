@@ -27,7 +27,7 @@ bool log_rule(enum log_rule rule)
     return (disabled_rules & rule) == 0;
 }
 
-static uint32_t table_place(const struct log *l, shard_id shard)
+static uint32_t table_slot(const struct log *l, shard_id shard)
 {
     uint32_t i = shard & (LOG_TABLE - 1);
     while (l->table[i] != NULL && l->table[i]->id != shard) {
@@ -38,7 +38,7 @@ static uint32_t table_place(const struct log *l, shard_id shard)
 
 struct log_shard *log_shard_find(const struct log *l, shard_id shard)
 {
-    return l->table[table_place(l, shard)];
+    return l->table[table_slot(l, shard)];
 }
 
 struct log_shard *log_shard_create(struct log *l, shard_id shard)
@@ -56,7 +56,7 @@ struct log_shard *log_shard_create(struct log *l, shard_id shard)
     log_ring_init(&s->replay.before, 1, &l->cached_bytes);
     s->written.first = 1;
     l->shards[l->shards_n++] = s;
-    l->table[table_place(l, shard)] = s;
+    l->table[table_slot(l, shard)] = s;
     return s;
 }
 
@@ -106,7 +106,7 @@ static enum status check_options(const struct log_options *o, struct log *l, str
     return l->directory == NULL ? error_set(e, STATUS_NO_MEMORY, "out of memory") : OK;
 }
 
-/* Makes the directory, and syncs its entry in the parent. A kill between the two is mended by the
+/* Makes the directory, and syncs its entry in the parent. A kill between the two is repaired by the
  * next start. */
 static enum status make_directory(struct log *l, struct error *e)
 {

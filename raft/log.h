@@ -51,7 +51,7 @@ struct log_state {
     uint64_t vote;        /* replica id, 0 = none */
     struct epoch promise; /* epoch refused by a recovery promise; number 0 = none */
     bool amnesia;         /* lost acknowledged entries: never votes under this replica id again */
-    bool removed;         /* the shard left this node; its id is never founded again */
+    bool removed;         /* the shard left this node; its id is never bootstrapped again */
     struct uuid environment; /* zero for a witness */
     uint64_t snapshot_index; /* durable checkpoint known to the engine */
     uint64_t snapshot_term;
@@ -109,7 +109,7 @@ bool log_idle(const struct log *l);
 /* The newest state of a shard. Borrowed until it changes. */
 const struct log_state *log_state_find(const struct log *l, shard_id shard);
 enum log_damage log_shard_damage(const struct log *l, shard_id shard);
-/* True when the log of this node was ever damaged. Such a node founds no new shard. */
+/* True when the log of this node was ever damaged. Such a node bootstraps no new shard. */
 bool log_ever_damaged(const struct log *l);
 /* Calls each() for every known shard, removed ones included. */
 void log_each_shard(const struct log *l, void (*each)(void *arg, const struct log_state *s),

@@ -215,20 +215,20 @@ void log_batch_encode(uint8_t *at, const struct log_batch *b, const struct log_l
     put_list(at + BATCH_FIXED, list, b->shards_n);
     put_le64(at + 96, list_sum(at + LIST_FROM, b->shards_n, b->seed));
     uint32_t at_record = BATCH_FIXED + b->shards_n * LIST_ITEM;
-    uint32_t copy = at_record - LIST_FROM;
-    uint32_t copy_at = b->size - END_SIZE - copy;
+    uint32_t list_size = at_record - LIST_FROM;
+    uint32_t second_list_at = b->size - END_SIZE - list_size;
     for (uint32_t i = 0; i < b->records_n; i++) {
         log_record_encode(at + at_record, &records[i], b->seed);
         at_record += log_record_size(records[i].payload == NULL ? 0 : records[i].payload->size);
     }
-    must(at_record <= copy_at);
-    memset(at + at_record, 0, copy_at - at_record);
-    memcpy(at + copy_at, at + LIST_FROM, copy);
+    must(at_record <= second_list_at);
+    memset(at + at_record, 0, second_list_at - at_record);
+    memcpy(at + second_list_at, at + LIST_FROM, list_size);
     uint8_t *end = at + b->size - END_SIZE;
     put_le64(end, END_MAGIC);
-    put_le32(end + 8, copy);
+    put_le32(end + 8, list_size);
     put_le32(end + 12, 0);
-    put_le64(end + 16, XXH3_64bits_withSeed(at + copy_at, copy, b->seed));
+    put_le64(end + 16, XXH3_64bits_withSeed(at + second_list_at, list_size, b->seed));
     put_le64(at + 8, XXH3_64bits_withSeed(at + 16, b->size - 16, b->seed));
 }
 
@@ -285,15 +285,15 @@ enum status log_batch_decode_end(const uint8_t *end, size_t before, struct log_b
     if (before < LOG_BLOCK_BYTES || get_le64(end - END_SIZE) != END_MAGIC) {
         return STATUS_MALFORMED;
     }
-    uint32_t copy = get_le32(end - END_SIZE + 8);
-    if (copy < BATCH_FIXED - LIST_FROM || copy > before - END_SIZE) {
+    uint32_t list_size = get_le32(end - END_SIZE + 8);
+    if (list_size < BATCH_FIXED - LIST_FROM || list_size > before - END_SIZE) {
         return STATUS_MALFORMED;
     }
-    const uint8_t *from = end - END_SIZE - copy;
-    if (XXH3_64bits_withSeed(from, copy, get_le64(from)) != get_le64(end - 8)) {
+    const uint8_t *from = end - END_SIZE - list_size;
+    if (XXH3_64bits_withSeed(from, list_size, get_le64(from)) != get_le64(end - 8)) {
         return STATUS_MALFORMED;
     }
-    return parse_list(from, copy, out_batch);
+    return parse_list(from, list_size, out_batch);
 }
 
 enum status log_batch_decode(const uint8_t *at, size_t available, struct log_batch *out_batch)

@@ -9,7 +9,8 @@
  * pretend to be a batch. A head's own sum has seed 0. A list has two sums of its own, so that of a
  * damaged batch it can still be told whose records it held.
  *
- * Failure: decoders say MALFORMED for anything that is not whole and exact. */
+ * Failure: each _decode function and log_head_next() return MALFORMED for anything that is not
+ * whole and exact. */
 // clang-format off
 /* head    0 magic   8 u32 format   12 u32 size   16 sum of [24, size)   24 cluster   40 u32 node
  *         44 u32 segment bytes   48 segment number   56 generation   64 seed
@@ -144,7 +145,7 @@ static inline uint32_t log_record_size(uint32_t payload_size)
 
 /* The small state; the block is the caller's. NULL without memory. */
 struct block *log_state_encode(const struct log_state *s);
-/* out_state->configuration is a new block. */
+/* out_state->configuration is a new block. Errors: MALFORMED or NO_MEMORY. */
 enum status log_state_decode(struct bytes b, struct log_state *out_state);
 
 /* Writes header and payload to `at`, which has room for log_record_size() bytes. */
@@ -174,7 +175,8 @@ void log_mark_encode(uint8_t at[LOG_BLOCK_BYTES], const struct log_mark *m,
 enum status log_mark_decode(const uint8_t *at, size_t available, struct log_mark *out_mark);
 
 /* Appends the fixed part of a head. Then call log_head_append_shard for each shard, and
- * log_head_finish, which sets size, count and sum and pads the head to a block. */
+ * log_head_finish, which sets size, count and sum and pads the head to a block. All three fail with
+ * TOO_BIG or NO_MEMORY. */
 enum status log_head_begin(struct buffer *b, const struct log_head *h);
 /* The records of the entries follow at *out_entries_at: `entries_bytes` zeros that the caller
  * fills. */

@@ -185,9 +185,11 @@ uint64_t log_now_us(const struct log *l);
 uint64_t log_now_ms(const struct log *l);
 
 /* log_segment.c */
-/* Blocking: a zero-written, synced file of the log's size under its final name. */
+/* Blocking: a zero-written, synced file of the log's size under its final name. Errors: NO_SPACE,
+ * NO_MEMORY, or another failure of the disk. */
 enum status log_segment_make(const struct log *l, uint64_t id, struct disk_file **out_file);
-/* Blocking: opens every file of the directory, removes unfinished ones. */
+/* Blocking: opens every file of the directory, removes unfinished ones. Errors: WRONG_FORMAT,
+ * NO_MEMORY, or a failure of the disk. */
 enum status log_segment_open_all(struct log *l, struct error *e);
 struct log_segment *log_segment_find(const struct log *l, uint32_t number);
 struct log_segment *log_segment_add(struct log *l, uint64_t id, struct disk_file *file);
@@ -197,14 +199,16 @@ void log_segment_close_all(struct log *l);
 void log_segment_submit_spare(struct log *l);
 
 /* log_writer.c */
-enum status log_writer_init(struct log *l);
+enum status log_writer_init(struct log *l); /* NO_MEMORY */
 void log_writer_deinit(struct log *l);
 /* Takes over the reference to r->payload, and gives the record its sequence. */
 void log_writer_queue(struct log *l, struct log_record *r, struct log_shard *s);
-/* Plans the next batch from the queue. `fresh`: into a new segment. */
+/* Plans the next batch from the queue. `fresh`: into a new segment. Errors: NO_SPACE, TOO_BIG or
+ * NO_MEMORY. */
 enum status log_writer_plan(struct log *l, bool fresh, const char *site);
 void log_writer_work(struct job *j);
-/* Takes over the result of a write. Calls nobody back. */
+/* Takes over the result of a write. Calls nobody back. Returns the status of the write: NO_SPACE or
+ * IO, for example. */
 enum status log_writer_take(struct log *l);
 void log_writer_update_needed(struct log *l);
 void log_writer_init_written(struct log *l, struct log_shard *s);
@@ -219,9 +223,10 @@ struct log_recovered {
     uint32_t last_item_size;
     uint32_t tail;
 };
+/* Fails as log_open() does: WRONG_NODE, WRONG_CLUSTER, WRONG_FORMAT, NO_MEMORY, or the disk. */
 enum status log_recover(struct log *l, struct log_recovered *out, struct error *e);
 
-/* log_replay.c */
+/* log_replay.c. Its functions fail with MALFORMED or NO_MEMORY. */
 struct log_at { /* where the bytes at hand lie */
     uint32_t segment;
     uint32_t at;

@@ -31,7 +31,7 @@ static inline uint64_t log_ring_last(const struct log_ring *r)
 }
 /* NULL outside. */
 struct log_slot *log_ring_find(const struct log_ring *r, uint64_t index);
-/* e->index must be last + 1; takes over the reference e->payload. */
+/* e->index must be last + 1; takes over the reference e->payload. Errors: NO_MEMORY. */
 enum status log_ring_push(struct log_ring *r, const struct log_entry *e,
                           struct log_slot **out_slot);
 /* Drops everything at or above index. */

@@ -671,9 +671,9 @@ void log_kick(struct log *l)
 
 uint64_t log_bytes_max(const struct log *l)
 {
-    uint64_t share = l->retained / 4 + l->free_bytes / 4;
-    share = share < l->options.grow_bytes ? share : l->options.grow_bytes;
-    return share > l->options.retain_bytes ? share : l->options.retain_bytes;
+    uint64_t allowance = l->retained / 4 + l->free_bytes / 4;
+    allowance = allowance < l->options.grow_bytes ? allowance : l->options.grow_bytes;
+    return allowance > l->options.retain_bytes ? allowance : l->options.retain_bytes;
 }
 
 bool log_has_room(const struct log *l, uint64_t bytes)

@@ -76,7 +76,7 @@ static void header_encode(const struct message_envelope *env, const struct engin
     kind_encode(m, h);
     h[2] |= env->log_full ? FLAG_LOG_FULL : 0;
     put_le64(h + 72, m->kind == MESSAGE_APPEND          ? env->keep.lowest
-                     : m->kind == MESSAGE_APPEND_RESULT ? env->copying
+                     : m->kind == MESSAGE_APPEND_RESULT ? env->fetching
                                                         : 0);
     put_le32(h + 80, n);
     put_le32(h + 84, env->fitness);
@@ -186,7 +186,7 @@ enum status message_peek(const struct frame *f, struct message_envelope *out_env
         .from = get_le64(h + 24),
         .to = get_le64(h + 32),
         .keep = {append ? get_le64(h + 72) : 0, get_le64(h + 88), get_le64(h + 96)},
-        .copying = append ? 0 : get_le64(h + 72),
+        .fetching = append ? 0 : get_le64(h + 72),
         .fitness = (enum fitness_grade)get_le32(h + 84),
         .time_ms = get_le64(h + 104),
         .log_full = (h[2] & FLAG_LOG_FULL) != 0,
@@ -324,9 +324,9 @@ static bool beside_valid(const struct message_envelope *env, enum engine_message
     const struct keep_levels *k = &env->keep;
 
     return k->lowest < NUMBER_LIMIT && k->safe < NUMBER_LIMIT && k->reached < NUMBER_LIMIT &&
-           env->copying < NUMBER_LIMIT && env->time_ms < NUMBER_LIMIT &&
+           env->fetching < NUMBER_LIMIT && env->time_ms < NUMBER_LIMIT &&
            (kind == MESSAGE_APPEND || (k->safe == 0 && k->reached == 0 && env->time_ms == 0)) &&
-           (kind == MESSAGE_APPEND_RESULT || env->copying == 0);
+           (kind == MESSAGE_APPEND_RESULT || env->fetching == 0);
 }
 
 enum status message_decode(const struct frame *f, struct message_envelope *out_env,

@@ -18,7 +18,7 @@
  *        append result   rejected, last log index, features | capacity << 16
  *        install         last index, last term, configuration index
  *        timeout now     last index, last term, 0
- *   72 u64 beside appends: keep.lowest; beside their results: copying; else 0
+ *   72 u64 beside appends: keep.lowest; beside their results: fetching; else 0
  *   80 u32 entries   84 u32 how fit the sender is to lead (raft/rules/fitness.h)
  *   88 u64 keep.safe   96 u64 keep.reached   beside appends; else 0
  *  104 u64 replicated time in milliseconds, 0 = the leader does not know it: beside appends; else 0
@@ -47,10 +47,9 @@ struct message_envelope {
     uint64_t to;
     enum fitness_grade fitness; /* of the sender, to lead */
     struct keep_levels keep;    /* beside appends: what the leader tells */
-    uint64_t
-        copying; /* beside their results: index of the copy that the sender fetches; 0 = none */
-    uint64_t time_ms; /* beside appends: replicated time; 0 = not known */
-    bool log_full;    /* of a witness: no more room for what a data site lacks */
+    uint64_t fetching; /* beside their results: index of the snapshot being fetched; 0 = none */
+    uint64_t time_ms;  /* beside appends: replicated time; 0 = not known */
+    bool log_full;     /* of a witness: no more room for what a data site lacks */
 };
 
 /* A decoded message. It owns its entries and configuration; message points at them. */
@@ -62,11 +61,12 @@ struct message_in {
 };
 
 /* from and to are the message's. TOO_BIG over the limits above, INVALID when entries are not
- * filled in. */
+ * filled in. Errors: NO_MEMORY. */
 enum status message_encode(const struct message_envelope *env, const struct engine_message *m,
                            struct block **out_frame);
-/* Reads only the envelope, to find out which shard the message is for. */
+/* Reads only the envelope, to find out which shard the message is for. Errors: MALFORMED. */
 enum status message_peek(const struct frame *f, struct message_envelope *out_env);
+/* Errors: MALFORMED or NO_MEMORY. */
 enum status message_decode(const struct frame *f, struct message_envelope *out_env,
                            struct message_in *out_m);
 void message_in_deinit(struct message_in *m);

@@ -1,4 +1,4 @@
-/* A shard replica, and the order of duties around its engine.
+/* A shard replica, and the order of the work around its engine.
  *
  * shard_carry_out() does what one step of the engine demands, in the order of U5: term and vote,
  * entries, role, install, messages, commit index. It never calls the engine. Work that this makes
@@ -364,7 +364,7 @@ void shard_carry_out(void *arg, const struct engine_update *u)
 }
 
 /* An outdated replica takes no checkpoint, so it never cuts its log. It stops accepting entries
- * when its share of the common log is full. */
+ * when its allowance of the common log is full. */
 static bool holds_too_much(const struct shard *s, const struct engine_message *m)
 {
     return m->kind == MESSAGE_APPEND && m->append.n > 0 && shard_holds_too_much(s, 0, s->stored);
@@ -401,9 +401,9 @@ static void heard(struct shard_peer *p, const struct message_envelope *env, uint
     p->contact = true;
     p->contact_ms = now_ms;
     p->log_full = env->log_full;
-    if (env->copying != 0) {
-        p->copying = env->copying;
-        p->copying_ms = now_ms;
+    if (env->fetching != 0) {
+        p->fetching = env->fetching;
+        p->fetching_ms = now_ms;
     }
 }
 
@@ -471,8 +471,8 @@ void shard_durable(struct shard *s)
     advance_stored(s);
     shard_release_held(s);
     s->dirty = true;
-    if (!s->closing && s->founding_sequence != 0 && s->founding_sequence <= s->host->durable) {
-        s->founding_sequence = 0;
+    if (!s->closing && s->bootstrap_sequence != 0 && s->bootstrap_sequence <= s->host->durable) {
+        s->bootstrap_sequence = 0;
         shard_start_engine(s);
     }
 }

@@ -80,7 +80,7 @@ struct shard_member {
     enum node_role role;
     char site[NAME_MAX_BYTES + 1];
     uint32_t rank; /* 0 = most preferred to lead (position of its site in the preference) */
-    enum duty duty;
+    enum maintenance maintenance;
 };
 
 struct shard_options {
@@ -91,7 +91,7 @@ struct shard_options {
     struct shard_member members[MEMBERS_MAX]; /* as wanted; ours is among them */
     uint32_t members_n;
     struct state_machine machine; /* ops NULL: witness of a mail shard */
-    bool found;                   /* may create the replica when the log never held it (I1) */
+    bool may_bootstrap;           /* may create the replica when the log never held it (I1) */
     /* A new replica begins empty, and waits until the leader adds it. Otherwise `members` is the
      * first configuration, and must be the same everywhere. */
     bool joins;
@@ -104,7 +104,7 @@ struct shard_peer_view {
     uint64_t replica;
     node_id node;
     bool voter;
-    bool pending; /* leader only: it does not have the wanted seat for certain */
+    bool pending; /* leader only: it does not have the wanted role for certain */
     bool contact_known;
     uint64_t contact_age_ms; /* since its last answer */
     bool match_known;        /* leader only */
@@ -149,10 +149,10 @@ struct shard_view {
     struct shard_peer_view peers[MEMBERS_MAX];
     uint32_t peers_n;
     uint64_t writes_total, reads_total, elections_total, installs_total, checkpoints_total;
-    uint64_t early_total; /* rounds of pre-votes before the timer: a leader's process was gone */
-    bool checkpointing;   /* one is being taken */
-    node_id copy_from;    /* a copy is being fetched from there; 0 = none */
-    uint64_t copy_bytes, copy_size; /* of it; size 0 = not told yet */
+    uint64_t early_total;  /* rounds of pre-votes before the timer: a leader's process was gone */
+    bool checkpointing;    /* one is being taken */
+    node_id snapshot_from; /* a snapshot is being fetched from there; 0 = none */
+    uint64_t snapshot_bytes, snapshot_size; /* of it; size 0 = not told yet */
 };
 
 void shard_submit(struct shard *s, struct shard_submit *r);
@@ -161,19 +161,21 @@ void shard_read(struct shard *s, struct shard_read *r);
  * minimum position). */
 void shard_read_local(struct shard *s, struct shard_read *r, uint64_t min_index);
 /* Leader only; fails silently after an election timeout: look at the view. A manual one keeps
- * the preference quiet for 10 min. */
+ * the preference quiet for 10 min. Errors: NOT_LEADER, BUSY, NOT_FOUND (no other member), INVALID
+ * (a witness, or no voter). */
 enum status shard_transfer(struct shard *s, node_id to);
 /* Leader, stopped before exactly this entry: appends a skip (raft/skip.h). OK: it is in the log,
  * and the replicas go on once it is committed. CONFLICT: the leader is not stopped before this
- * entry. BUSY: ask again. */
+ * entry. BUSY: ask again. Also the failures of engine_submit(). */
 enum status shard_skip(struct shard *s, uint64_t index, uint64_t term);
-/* Its stored state was found damaged. A leader hands over; a copy replaces the state once another
- * replica leads and is in order, so
- * that a mistake of ours that calls all of them damaged does not take the last one. */
+/* Its stored state was found damaged. A leader hands over; a snapshot replaces the state once
+ * another replica leads and is in order, so that a mistake of ours that calls all of them damaged
+ * does not take the last one. */
 void shard_repair(struct shard *s);
 /* Takes members and cross_site of o. Our replica must be among the members. */
 void shard_set_wishes(struct shard *s, const struct shard_options *o);
-/* The encoded configuration with which a shard of these members is born. */
+/* The encoded configuration with which a shard of these members is born. Errors: INVALID or
+ * NO_MEMORY. */
 enum status shard_first_configuration(const struct shard_options *o, struct block **out_block);
 void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *out_view);
 bool shard_is_leader(const struct shard *s);

@@ -1,14 +1,14 @@
 /* Applies committed entries to the state machine, in jobs on the apply lane, one at a time.
  *
  * An entry is applied when it is committed and durable here (U13). Requests get their results at
- * once. The store's transaction is committed after some milliseconds, or when a read waits for
+ * once. The db's transaction is committed after some milliseconds, or when a read waits for
  * it.
  *
  * When the disk is full or memory is missing, apply pauses and tries again; it skips nothing.
  * After any other failure the environment is lost, and the log goes on (K4).
  *
- * If an entry can't be applied, the entry itself may be at fault. Every copy would then fail at
- * it, too. So only a copy from beyond the entry is taken. If no other replica has one, this
+ * If an entry can't be applied, the entry itself may be at fault. Every replica would then fail at
+ * it, too. So only a snapshot from beyond the entry is taken. If no other replica has one, this
  * replica goes back to its own state and stops before the entry, until an operator skips it
  * (raft/skip.h). */
 #include <stdlib.h>
@@ -121,18 +121,18 @@ void shard_lose_environment(struct shard *s, enum status why)
     }
     if (s->outdated == STATUS_NO_KEY) {
         shard_set_state(s, SHARD_OUTDATED,
-                        "the log has entries sealed with a key that this node lacks; the store is "
-                        "kept");
+                        "the log has entries sealed with a key that this node lacks; "
+                        "the database is kept");
         return;
     }
     if (s->outdated != OK) {
         shard_set_state(s, SHARD_OUTDATED,
                         "the cluster has a later feature level than this release understands (%u); "
-                        "the store is kept",
+                        "the database is kept",
                         release_level);
         return;
     }
-    shard_set_state(s, SHARD_LOST, "environment lost (%s); the log is whole, a copy repairs it",
+    shard_set_state(s, SHARD_LOST, "environment lost (%s); the log is whole, a snapshot repairs it",
                     status_text(why));
 }
 
@@ -340,7 +340,7 @@ static void stop_or_pass(struct shard *s)
     } else if (s->state == SHARD_RUNNING && s->applier.applied + 1 == s->barred_index &&
                s->barred_index <= shard_decided(s)) {
         shard_set_state(s, SHARD_STOPPED,
-                        "before entry %llu, which no copy can apply (%s); local reads go on",
+                        "before entry %llu, which no replica can apply (%s); local reads go on",
                         (unsigned long long)s->barred_index, status_text(s->barred_why));
     }
 }

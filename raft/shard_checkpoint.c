@@ -18,7 +18,7 @@
 /* How much of the shared log one shard may hold back: twice what is kept for peers, and a segment
  * that is only partly needed. One old entry holds back everything that was written after it. Only
  * the shard that has it is asked to cut; cutting at another frees nothing. */
-static uint64_t share_bytes(const struct shard *s)
+static uint64_t allowance_bytes(const struct shard *s)
 {
     const struct host_options *o = &s->host->o;
     uint64_t segment = o->segment_bytes == 0 ? LOG_SEGMENT_BYTES : o->segment_bytes;
@@ -27,7 +27,7 @@ static uint64_t share_bytes(const struct shard *s)
 
 bool shard_holds_too_much(const struct shard *s, uint64_t after, uint64_t index)
 {
-    return log_held_bytes(s->host->log, s->o.shard, after, index) > share_bytes(s);
+    return log_held_bytes(s->host->log, s->o.shard, after, index) > allowance_bytes(s);
 }
 
 /* The most of the whole log that one shard may use. The rest is for the others. */
@@ -285,8 +285,8 @@ static bool others_are_few(const struct shard *s)
 }
 
 /* For a replica that has lost its state: lets its log begin at such a record, as a witness's does.
- * It votes and stores entries as before, and a copy from there on repairs it. A running copy that
- * no longer joins the log is cancelled.
+ * It votes and stores entries as before, and a snapshot from there on repairs it. A running
+ * snapshot that no longer joins the log is cancelled.
  *
  * It waits until a whole segment becomes free, because only that helps. While an entry is barred it
  * does nothing: the state on the disk, and the log from there on, may still be needed. */
@@ -294,14 +294,14 @@ void shard_checkpoint_lost(struct shard *s)
 {
     struct log *l = s->host->log;
     uint64_t index = s->commit < s->stored ? s->commit : s->stored;
-    uint64_t copying = s->fetch != NULL ? copy_fetch_index(s->fetch) : 0;
+    uint64_t fetching = s->fetch != NULL ? snapshot_fetch_index(s->fetch) : 0;
     struct keep_lost v = {.index = index,
                           .safe = shard_keep_levels(s, s->self).safe,
-                          .copying = copying,
+                          .fetching = fetching,
                           .held_bytes = log_held_bytes(l, s->o.shard, 0, index),
-                          .limit_bytes = others_are_few(s) ? most_bytes(s) : share_bytes(s),
-                          .copy_held_bytes = log_held_bytes(l, s->o.shard, copying, index),
-                          .copy_limit_bytes = most_bytes(s)};
+                          .limit_bytes = others_are_few(s) ? most_bytes(s) : allowance_bytes(s),
+                          .snapshot_held_bytes = log_held_bytes(l, s->o.shard, fetching, index),
+                          .snapshot_limit_bytes = most_bytes(s)};
     uint64_t to = keep_lost(&v);
     bool frees = log_held_bytes(l, s->o.shard, s->log_state.snapshot_index, to) > 0;
     if (s->barred_ms != 0 || s->checkpointer.running || to <= s->log_state.snapshot_index ||
@@ -310,9 +310,9 @@ void shard_checkpoint_lost(struct shard *s)
     }
     log_warn(
         "event=shard.log_given_up shard=%u name=%s index=%llu text=\"its state is lost and no "
-        "copy came; the others have these entries\"",
+        "snapshot came; the others have these entries\"",
         s->o.shard, s->o.name, (unsigned long long)to);
-    if (copying < to) {
+    if (fetching < to) {
         shard_install_cancel(s);
     }
 }

@@ -1,12 +1,12 @@
 /* Takes over a state from another node: the install of a snapshot, and the repair of a lost
  * environment.
  *
- * Install (K3): the engine asks for it -> a copy is fetched into a new environment -> one synced
- * log record names it and empties the log -> the engine starts again from disk (U10). A witness
- * stores only the descriptor.
+ * Install (K3): the engine asks for it -> a snapshot is fetched into a new environment -> one
+ * synced log record names it and empties the log -> the engine starts again from disk (U10). A
+ * witness stores only the descriptor.
  *
- * Repair (K4): the environment is lost and the log is whole -> a copy is fetched whose index the
- * log covers -> a record names it and keeps the log.
+ * Repair (K4): the environment is lost and the log is whole -> a snapshot is fetched whose index
+ * the log covers -> a record names it and keeps the log.
  *
  * A fetch that fails is tried again from another source. After three failures an install ends with
  * a new start of the engine, because the engine knows no other way to give it up. */
@@ -62,10 +62,10 @@ void shard_install_begin(struct shard *s, const struct engine_snapshot *snapshot
     s->install_failures = 0;
     s->install_retry_ms = 0;
     s->install_heard_ms = host_now(s->host);
-    shard_install_cancel(s); /* of a repair: its copy may end below what this one needs */
+    shard_install_cancel(s); /* of a repair: its snapshot may end below what this one needs */
     log_info("event=shard.installing shard=%u name=%s index=%llu term=%llu", s->o.shard, s->o.name,
              (unsigned long long)snapshot->index, (unsigned long long)snapshot->term);
-    shard_set_state(s, SHARD_INSTALLING, "fetching a copy");
+    shard_set_state(s, SHARD_INSTALLING, "fetching a snapshot");
 }
 
 static void install_witness(struct shard *s)
@@ -78,15 +78,15 @@ static void install_witness(struct shard *s)
     restart(s, log_install(s->host->log, &s->log_state));
 }
 
-/* The index that a copy must reach to help; 0: any copy is better than our own state. Before a skip
- * copies differ, because some have applied the entry. */
+/* The index that a snapshot must reach to help; 0: any snapshot is better than our own state.
+ * Before a skip replicas differ, because some have applied the entry. */
 static uint64_t beyond(const struct shard *s)
 {
     uint64_t skip = s->barred_ms != 0 ? shard_skip_ahead(s) : 0;
     return s->barred_ms == 0 ? 0 : skip != 0 ? skip : s->barred_index;
 }
 
-/* May this copy be used? An install must reach the index that the engine asked for, because it
+/* May this snapshot be used? An install must reach the index that the engine asked for, because it
  * empties the log. A repair must join the log as it is now (K4): in its range, and with the same
  * history. */
 static bool installable(const struct shard *s, const struct sm_descriptor *d)
@@ -136,7 +136,7 @@ void shard_install_fetched(struct shard *s, enum status status, const struct uui
         return;
     }
     if (!installable(s, d)) {
-        log_warn("event=shard.copy_unfit shard=%u name=%s index=%llu", s->o.shard, s->o.name,
+        log_warn("event=shard.snapshot_unfit shard=%u name=%s index=%llu", s->o.shard, s->o.name,
                  (unsigned long long)d->index);
         s->install_failures++;
         s->install_retry_ms = host_now(s->host) + RETRY_MS;
@@ -147,14 +147,15 @@ void shard_install_fetched(struct shard *s, enum status status, const struct uui
     if (s->state == SHARD_INSTALLING) {
         take_descriptor(s, d->index, d->term, d->configuration_index, d->configuration);
         forget_configurations(s);
-        /* The copy may come from a term that is new to us. Adopt it, or the log is inconsistent. */
+        /* The snapshot may come from a term that is new to us. Adopt it, or the log is
+         * inconsistent. */
         if (d->term > s->log_state.term) {
             s->log_state.term = d->term;
             s->log_state.vote = 0;
         }
         restart(s, log_install(s->host->log, &s->log_state));
     } else {
-        restart(s, shard_put_state(s)); /* the log stays: it covers the copy's index */
+        restart(s, shard_put_state(s)); /* the log stays: it covers the snapshot's index */
     }
     log_info("event=shard.installed shard=%u name=%s index=%llu", s->o.shard, s->o.name,
              (unsigned long long)d->index);
@@ -222,7 +223,7 @@ void shard_install_turn(struct shard *s)
     node_id source = choose_source(s, s->install_failures);
     enum status status = STATUS_UNREACHABLE;
     if (source != 0) {
-        status = copy_fetch_start(s, source, min_index, max_index, &s->fetch);
+        status = snapshot_fetch_start(s, source, min_index, max_index, &s->fetch);
     }
     if (status != OK) {
         s->fetch = NULL;
@@ -235,14 +236,15 @@ void shard_install_turn(struct shard *s)
 }
 
 /* True when an install has no hope left. While installing, the engine votes for nobody. If somebody
- * asks for its vote, and neither the leader nor the source of the copy has been heard for a while,
- * both may be gone for good. The older state and its log are still on the disk, and the one that
- * asks may have what comes after them. */
+ * asks for its vote, and neither the leader nor the source of the snapshot has been heard for a
+ * while, both may be gone for good. The older state and its log are still on the disk, and the one
+ * that asks may have what comes after them. */
 bool shard_install_hopeless(const struct shard *s, uint64_t now_ms)
 {
     int leader = shard_member_find(s, s->leader);
     bool led = leader >= 0 && now_ms < s->peers[leader].contact_ms + HOPELESS_MS;
-    bool busy = s->fetch != NULL && copy_fetch_busy(s->fetch); /* all may be here, and be checked */
+    bool busy =
+        s->fetch != NULL && snapshot_fetch_busy(s->fetch); /* all may be here, and be checked */
     return s->state == SHARD_INSTALLING && !led && !busy &&
            now_ms >= s->install_heard_ms + HOPELESS_MS;
 }
@@ -251,7 +253,7 @@ void shard_install_give_up(struct shard *s)
 {
     log_warn(
         "event=shard.install_given_up shard=%u name=%s text=\"the leader and the source of the "
-        "copy are silent; the older state goes on\"",
+        "snapshot are silent; the older state goes on\"",
         s->o.shard, s->o.name);
     shard_install_cancel(s);
     restart(s, 0);
@@ -262,7 +264,7 @@ void shard_install_give_up(struct shard *s)
  * the installed index, because that index is committed.
  *
  * Until the leader has heard it, its next offer of a snapshot is dropped. Under load that offer
- * always names a newer one, and copies would never end. */
+ * always names a newer one, and snapshots would never end. */
 bool shard_install_settling(struct shard *s, const struct engine_message *m, uint64_t now_ms)
 {
     if (now_ms >= s->announce_until_ms || m->term != engine_term(s->engine)) {
@@ -284,7 +286,7 @@ bool shard_install_settling(struct shard *s, const struct engine_message *m, uin
 void shard_install_cancel(struct shard *s)
 {
     if (s->fetch != NULL) {
-        copy_fetch_cancel(s->fetch);
+        snapshot_fetch_cancel(s->fetch);
         s->fetch = NULL;
     }
 }

@@ -1,9 +1,9 @@
-/* The inside of struct shard. These files share it, and each has one of its duties:
+/* The inside of struct shard. These files share it, and each has one of its tasks:
  *
  *   shard.c          carry_out, turns and ticks         shard_start.c    birth and start
  *   shard_send.c     messages, and when they may go     shard_write.c    batches, entries, outcomes
  *   shard_apply.c    committed entries -> state machine shard_read.c     rounds and read indexes
- *   shard_checkpoint.c  checkpoints and cutting         shard_install.c  copies, repair, new start
+ *   shard_checkpoint.c  checkpoints and cutting         shard_install.c  install, repair, restart
  *   shard_view.c     what others may know of it         shard_lead.c     who should lead
  *   shard_early.c    a leader's process is gone         shard_moves.c    the history of leadership
  *   shard_time.c     replicated time                    shard_skip.c     past a bad entry
@@ -49,15 +49,16 @@ struct held_frame {
 
 struct shard_peer {
     uint64_t replica;
-    enum seat seat;        /* in the newest configuration */
-    uint64_t round;        /* leader: the last round of reads that it has confirmed */
-    struct lag_series lag; /* leader */
+    enum membership_role role; /* in the newest configuration */
+    uint64_t round;            /* leader: the last round of reads that it has confirmed */
+    struct lag_series lag;     /* leader */
     bool contact;
     uint64_t contact_ms;
-    struct candidate_rest rest;   /* since it lost the lead */
-    enum fitness_grade fitness;   /* as it last said */
-    bool log_full;                /* a witness, as it last said */
-    uint64_t copying, copying_ms; /* index of the copy that it fetches, and when it last said so */
+    struct candidate_rest rest; /* since it lost the lead */
+    enum fitness_grade fitness; /* as it last said */
+    bool log_full;              /* a witness, as it last said */
+    uint64_t fetching,
+        fetching_ms; /* index of the snapshot that it fetches, and when it last said so */
     uint64_t read_index, read_index_told; /* the commit index that its readers need, and got */
 };
 
@@ -244,19 +245,19 @@ struct shard {
     struct error open_error;
     enum status open_status;
     bool open_busy;
-    bool inspected;             /* the environment, in this life of the process */
-    uint64_t founding_sequence; /* birth: the state and first entry become durable */
+    bool inspected;              /* the environment, in this life of the process */
+    uint64_t bootstrap_sequence; /* birth: the state and first entry become durable */
     struct shard_time time;
     struct shard_writer writer;
     struct shard_applier applier;
     struct shard_reader reader;
     struct shard_checkpointer checkpointer;
-    struct copy_fetch *fetch; /* install or repair under way */
+    struct snapshot_fetch *fetch; /* install or repair under way */
     struct engine_snapshot install_snapshot;
     uint64_t install_sequence; /* the commit point is on its way to the disk */
     uint64_t install_retry_ms;
     uint32_t install_failures;
-    uint64_t install_heard_ms; /* its begin, or the last piece of a copy */
+    uint64_t install_heard_ms; /* its begin, or the last piece of a snapshot */
     uint64_t installed_index;  /* of the last install, told to the leader until announce_until_ms */
     uint64_t announce_until_ms;
     struct engine_message result_form; /* our last AppendEntries result: version and features */
@@ -265,13 +266,12 @@ struct shard {
     bool reopen;
     bool reopen_same;     /* only the engine: the environment stays as it is */
     bool damaged;         /* shard_repair: it is given up as soon as another one leads */
-    bool lost;            /* the environment can't be used; a copy replaces it */
+    bool lost;            /* the environment can't be used; a snapshot replaces it */
     enum status outdated; /* VERSION, NO_KEY: lost only until this node has the release or the key
-                             of the others. No copy replaces it, it goes on then. OK: it is not */
-    uint64_t repair_min_index; /* of that copy: below it the log can't be read back */
-    uint64_t
-        barred_index; /* an entry that could not be applied: only a copy beyond it helps; 0: none */
-    uint64_t barred_ms; /* when; 0: its own state is no good either */
+                             of the others. No snapshot replaces it. OK: it is not */
+    uint64_t repair_min_index; /* of that snapshot: below it the log can't be read back */
+    uint64_t barred_index; /* an entry that failed to apply, or 0; only a later snapshot helps */
+    uint64_t barred_ms;    /* when; 0: its own state is no good either */
     enum status barred_why;
     struct block *barred_payload; /* counted */
     struct skips skips;           /* committed ones */
@@ -301,8 +301,8 @@ struct host {
     struct {
         uint64_t wall_ms, at_ms; /* its clock, and our monotonic then; 0: never read */
     } peer_clocks[NODES_MAX + 1];
-    struct list copy_sources;
-    uint32_t copies_abandoned; /* their sources are freed when their job is done */
+    struct list snapshot_sources;
+    uint32_t snapshots_abandoned; /* their sources are freed when their job is done */
     bool stopping;
     bool log_full; /* as looked at last */
     uint64_t room_look_ms;
@@ -328,7 +328,7 @@ struct shard *shard_new(struct host *h, const struct shard_options *o);
 void shard_free(struct shard *s);
 /* Ends all requests and all work. The memory stays. */
 void shard_close(struct shard *s);
-enum status shard_begin(struct shard *s, struct error *e);
+enum status shard_begin(struct shard *s, struct error *e); /* NOT_FOUND or PERMISSION */
 void shard_set_state(struct shard *s, enum shard_state state, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool shard_active(const struct shard *s); /* the engine takes events */
@@ -360,7 +360,7 @@ void shard_keep_configuration(struct shard *s, uint64_t index, struct block *blo
 int shard_member_find(const struct shard *s, uint64_t replica); /* -1 */
 bool shard_voter(const struct shard *s, uint32_t member);
 uint32_t shard_majority(const struct shard *s);
-enum seat shard_wish(const struct shard_member *m);
+enum membership_role shard_wish(const struct shard_member *m);
 /* Makes the table of members anew. Their indexes may change. */
 void shard_members_follow(struct shard *s);
 /* We lead, and the newest configuration can no longer be taken back. */
@@ -375,10 +375,10 @@ struct second_site shard_second_site(const struct shard *s);
 void shard_sites_tick(struct shard *s, uint64_t now_ms);
 /* shard_send.c */
 void shard_release_held(struct shard *s);
-/* An entry up to and with index can't be read back. The next checkpoint cuts beyond it, and who
- * lacks it gets a copy. */
+/* An entry at or before index can't be read back. The next checkpoint removes the damaged entry. A
+ * follower that needs it gets a snapshot. */
 void shard_log_rotten(struct shard *s, uint64_t index);
-/* And there is a state here to copy instead. */
+/* True when the log has such an entry, and this replica can send a snapshot instead. */
 bool shard_holds_rot(const struct shard *s);
 void shard_send_append(struct shard *s, const struct engine_message *m);
 
@@ -488,16 +488,16 @@ void shard_moves_follow(struct shard *s, uint64_t leader, uint64_t term, uint64_
 /* We hand over to that node. */
 void shard_moves_handed(struct shard *s, node_id to, enum handover why, uint64_t now_ms);
 void shard_moves_view(const struct shard *s, uint64_t now_ms, struct shard_view *v);
-/* copy_fetch.c */
-enum status copy_fetch_start(struct shard *s, node_id node, uint64_t min_index, uint64_t max_index,
-                             struct copy_fetch **out_f);
-void copy_fetch_cancel(struct copy_fetch *f); /* frees when its job is done */
-bool copy_fetch_busy(const struct copy_fetch *f);
+/* snapshot_fetch.c. The start fails only with NO_MEMORY. */
+enum status snapshot_fetch_start(struct shard *s, node_id node, uint64_t min_index,
+                                 uint64_t max_index, struct snapshot_fetch **out_f);
+void snapshot_fetch_cancel(struct snapshot_fetch *f); /* frees when its job is done */
+bool snapshot_fetch_busy(const struct snapshot_fetch *f);
 /* Written so far; *out_size: of all, 0 = not told yet. */
-uint64_t copy_fetch_bytes(const struct copy_fetch *f, uint64_t *out_size);
+uint64_t snapshot_fetch_bytes(const struct snapshot_fetch *f, uint64_t *out_size);
 /* Of the state that it brings; 0 = not told yet. */
-uint64_t copy_fetch_index(const struct copy_fetch *f);
-/* copy_source.c */
-void copy_sources_close(struct host *h);
+uint64_t snapshot_fetch_index(const struct snapshot_fetch *f);
+/* snapshot_source.c */
+void snapshot_sources_close(struct host *h);
 
 #endif

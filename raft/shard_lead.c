@@ -9,9 +9,9 @@
 #include "raft/rules/candidate.h"
 #include "raft/shard_internal.h"
 
-#define SETTLE_MS      3000
-#define TRY_AGAIN_MS   1500
-#define COPY_SILENT_MS 30000
+#define SETTLE_MS          3000
+#define TRY_AGAIN_MS       1500
+#define SNAPSHOT_SILENT_MS 30000
 
 bool shard_keeps_state(const struct shard *s, uint32_t member)
 {
@@ -19,21 +19,21 @@ bool shard_keeps_state(const struct shard *s, uint32_t member)
            (s->o.shard == SHARD_DIRECTORY && s->o.members[member].role == ROLE_WITNESS);
 }
 
-/* A voter as the rules of keep.h see it. A voter that installs a copy is silent for a while. A
+/* A voter as the rules of keep.h see it. A voter that installs a snapshot is silent for a while. A
  * voter that a new leader has not heard yet may be there, too. */
 static struct keep_voter keep_voter(const struct shard *s, uint32_t member, uint64_t now_ms)
 {
     const struct shard_peer *p = &s->peers[member];
     uint64_t silent_ms = 2 * (uint64_t)s->host->o.election_timeout_ms;
-    bool copies = p->copying != 0 && now_ms < p->copying_ms + COPY_SILENT_MS;
+    bool fetches = p->fetching != 0 && now_ms < p->fetching_ms + SNAPSHOT_SILENT_MS;
     bool contact = p->contact && now_ms < p->contact_ms + silent_ms;
     return (struct keep_voter){
         .data = shard_keeps_state(s, member),
-        .reached = member == s->self || copies || contact || now_ms < s->led_since_ms + silent_ms,
+        .reached = member == s->self || fetches || contact || now_ms < s->led_since_ms + silent_ms,
         .site = s->o.members[member].site,
         .match =
             member == s->self ? s->stored : engine_match(s->engine, s->o.members[member].replica),
-        .copying = copies ? p->copying : 0,
+        .fetching = fetches ? p->fetching : 0,
     };
 }
 
@@ -63,9 +63,9 @@ struct keep_levels shard_keep_levels(const struct shard *s, uint32_t member)
         }
     }
     struct keep_levels levels = keep_levels(voters, n, s->commit);
-    /* A standby that fetches a copy needs the log from there on, or it would never catch up. */
+    /* A standby that fetches a snapshot needs the log from there on, or it would never catch up. */
     for (uint32_t i = 0; i < s->o.members_n; i++) {
-        if (s->peers[i].seat == SEAT_STANDBY) {
+        if (s->peers[i].role == MEMBERSHIP_STANDBY) {
             struct keep_voter standby = keep_voter(s, i, host_now(s->host));
             standby.data = true;
             levels.reached = keep_levels(&standby, 1, levels.reached).reached;
@@ -310,8 +310,8 @@ static void leave(struct shard *s, uint64_t now_ms)
     }
 }
 
-/* True when no other copy is in trouble. Copies are given up one at a time: if a mistake of ours
- * made all of them look damaged, none could be replaced. */
+/* True when no other replica has a problem. Replicas are given up one at a time: if a mistake of
+ * ours made all of them look damaged, none could be replaced. */
 static bool others_are_whole(const struct shard *s)
 {
     for (uint32_t i = 0; i < s->o.members_n; i++) {
@@ -355,7 +355,7 @@ void shard_lead_tick(struct shard *s, uint64_t now_ms)
         return;
     }
     uint32_t rank = s->o.members[s->self].rank;
-    bool drains = s->o.members[s->self].duty != DUTY_FULL;
+    bool drains = s->o.members[s->self].maintenance != MAINTENANCE_NONE;
     bool prefers = s->host->o.preference && rank > 0 && now_ms >= s->led_since_ms + SETTLE_MS &&
                    now_ms >= s->quiet_until_ms;
     if ((!drains && !prefers) || now_ms < s->transfer_tried_ms + TRY_AGAIN_MS ||

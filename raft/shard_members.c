@@ -21,7 +21,7 @@ int shard_member_find(const struct shard *s, uint64_t replica)
 
 bool shard_voter(const struct shard *s, uint32_t member)
 {
-    return s->peers[member].seat == SEAT_VOTER;
+    return s->peers[member].role == MEMBERSHIP_VOTER;
 }
 
 uint32_t shard_majority(const struct shard *s)
@@ -29,11 +29,11 @@ uint32_t shard_majority(const struct shard *s)
     return s->voters_n / 2 + 1;
 }
 
-enum seat shard_wish(const struct shard_member *m)
+enum membership_role shard_wish(const struct shard_member *m)
 {
-    return m->duty == DUTY_LEAVES                                 ? SEAT_NONE
-           : m->duty == DUTY_SUSPENDED || m->role == ROLE_STANDBY ? SEAT_STANDBY
-                                                                  : SEAT_VOTER;
+    return m->maintenance == MAINTENANCE_LEAVES                                 ? MEMBERSHIP_NONE
+           : m->maintenance == MAINTENANCE_SUSPENDED || m->role == ROLE_STANDBY ? MEMBERSHIP_STANDBY
+                                                                                : MEMBERSHIP_VOTER;
 }
 
 enum status shard_first_configuration(const struct shard_options *o, struct block **out_block)
@@ -49,7 +49,7 @@ enum status shard_first_configuration(const struct shard_options *o, struct bloc
 
 /* ---- the table ---- */
 
-/* Gives the member the next place, with all that is known of it. */
+/* Gives the member the next slot, with all that is known of it. */
 static void place(struct shard *s, const struct shard_member *m, const struct shard_peer *known,
                   uint32_t known_n)
 {
@@ -61,13 +61,14 @@ static void place(struct shard *s, const struct shard_member *m, const struct sh
             *p = known[i];
         }
     }
-    p->seat = SEAT_NONE;
+    p->role = MEMBERSHIP_NONE;
 }
 
 void shard_members_follow(struct shard *s)
 {
-    static const enum seat seats[] = {
-        [MEMBER_SPARE] = SEAT_NONE, [MEMBER_STANDBY] = SEAT_STANDBY, [MEMBER_VOTER] = SEAT_VOTER};
+    static const enum membership_role roles[] = {[MEMBER_SPARE] = MEMBERSHIP_NONE,
+                                                 [MEMBER_STANDBY] = MEMBERSHIP_STANDBY,
+                                                 [MEMBER_VOTER] = MEMBERSHIP_VOTER};
     struct engine_configuration c = {.n = 0};
     struct shard_peer known[MEMBERS_MAX];
     uint32_t known_n = s->o.members_n;
@@ -86,14 +87,14 @@ void shard_members_follow(struct shard *s)
         struct shard_member stranger = {.replica = m->replica,
                                         .node = m->node <= NODES_MAX ? m->node : 0,
                                         .role = ROLE_WITNESS, /* we count on no state there */
-                                        .duty = DUTY_LEAVES,
+                                        .maintenance = MAINTENANCE_LEAVES,
                                         .rank = SHARD_RANK_LAST};
         if (shard_member_find(s, m->replica) < 0 && s->o.members_n < MEMBERS_MAX) {
             place(s, &stranger, known, known_n);
         }
         int at = shard_member_find(s, m->replica);
         if (at >= 0) {
-            s->peers[at].seat = seats[m->role];
+            s->peers[at].role = roles[m->role];
         }
         s->voters_n += m->role == MEMBER_VOTER;
     }
@@ -129,29 +130,31 @@ static enum pace pace_of(const struct shard *s, uint32_t member, uint64_t now_ms
     return near && p->fitness != FITNESS_HINDERED ? PACE_CAUGHT_UP : PACE_MATCHES;
 }
 
-static void give_seat(struct engine_configuration *c, const struct shard_member *m, enum seat seat)
+static void give_role(struct engine_configuration *c, const struct shard_member *m,
+                      enum membership_role role)
 {
     uint32_t at = 0;
     while (at < c->n && c->members[at].replica != m->replica) {
         at++;
     }
-    if (seat == SEAT_NONE) {
+    if (role == MEMBERSHIP_NONE) {
         c->n--;
         memmove(&c->members[at], &c->members[at + 1], (c->n - at) * sizeof(c->members[0]));
     } else if (at < MEMBERS_MAX) {
         c->n += at == c->n;
-        c->members[at] = (struct engine_member){m->replica, m->node,
-                                                seat == SEAT_VOTER ? MEMBER_VOTER : MEMBER_STANDBY};
+        c->members[at] = (struct engine_member){
+            m->replica, m->node, role == MEMBERSHIP_VOTER ? MEMBER_VOTER : MEMBER_STANDBY};
     }
 }
 
-static void submit_change(struct shard *s, struct shard_member m, enum seat seat, uint64_t now_ms)
+static void submit_change(struct shard *s, struct shard_member m, enum membership_role role,
+                          uint64_t now_ms)
 {
     static const char *const names[] = {"none", "standby", "voter"};
     struct engine_configuration c;
     struct engine_entry change = {engine_term(s->engine), ENTRY_CHANGE, NULL};
     engine_get_configuration(s->engine, &c);
-    give_seat(&c, &m, seat);
+    give_role(&c, &m, role);
     if (engine_configuration_encode(&c, &change.payload) != OK) {
         return;
     }
@@ -159,8 +162,8 @@ static void submit_change(struct shard *s, struct shard_member m, enum seat seat
     block_unref(change.payload);
     shard_check_engine(s, status, "change");
     if (status == OK) {
-        log_info("event=shard.member shard=%u name=%s node=%u replica=%016llx seat=%s index=%llu",
-                 s->o.shard, s->o.name, m.node, (unsigned long long)m.replica, names[seat],
+        log_info("event=shard.member shard=%u name=%s node=%u replica=%016llx role=%s index=%llu",
+                 s->o.shard, s->o.name, m.node, (unsigned long long)m.replica, names[role],
                  (unsigned long long)s->change_index);
     }
 }
@@ -174,21 +177,21 @@ bool shard_members_settled(const struct shard *s)
 void shard_members_tick(struct shard *s, uint64_t now_ms)
 {
     struct membership_replica replicas[MEMBERS_MAX];
-    enum seat seat = SEAT_NONE;
+    enum membership_role role = MEMBERSHIP_NONE;
     if (!shard_members_settled(s) || shard_witness(s) || s->fitness.now == HANDOVER_SPACE ||
         s->lost || shard_handing_over(s) ||
         now_ms < s->led_since_ms + 2 * (uint64_t)s->host->o.election_timeout_ms) {
         return;
     }
     for (uint32_t i = 0; i < s->o.members_n; i++) {
-        replicas[i] = (struct membership_replica){.seat = s->peers[i].seat,
+        replicas[i] = (struct membership_replica){.role = s->peers[i].role,
                                                   .wish = shard_wish(&s->o.members[i]),
                                                   .pace = pace_of(s, i, now_ms),
                                                   .leads = i == s->self,
                                                   .site = s->o.members[i].site};
     }
-    int member = membership_plan(replicas, s->o.members_n, &seat);
+    int member = membership_plan(replicas, s->o.members_n, &role);
     if (member >= 0) {
-        submit_change(s, s->o.members[member], seat, now_ms);
+        submit_change(s, s->o.members[member], role, now_ms);
     }
 }

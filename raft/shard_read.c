@@ -4,7 +4,7 @@
  * round to all voters -> a majority answers in the same term: the index is confirmed. One round
  * serves all reads that wait. Other nodes ask the leader for such an index.
  *
- * The reader waits until that index is applied and committed in its own store, and begins its read
+ * The reader waits until that index is applied and committed in its own db, and begins its read
  * transaction in done(). A round without answers is sent again. The caller's deadline ends the
  * wait. */
 #include <stdlib.h>

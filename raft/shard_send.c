@@ -64,15 +64,16 @@ void shard_send_message(struct shard *s, const struct engine_message *m)
     if (to < 0 || (s->muted && s->role == ENGINE_LEADER)) {
         return;
     }
-    struct message_envelope env = {.shard = s->o.shard,
-                                   .epoch = s->o.epoch,
-                                   .from = s->o.replica,
-                                   .to = m->to,
-                                   .keep = shard_keep_levels(s, (uint32_t)to),
-                                   .copying = s->fetch != NULL ? copy_fetch_index(s->fetch) : 0,
-                                   .log_full = shard_log_full(s),
-                                   .fitness = shard_grade(s),
-                                   .time_ms = s->time.known ? shard_time_ms(s) : 0};
+    struct message_envelope env = {
+        .shard = s->o.shard,
+        .epoch = s->o.epoch,
+        .from = s->o.replica,
+        .to = m->to,
+        .keep = shard_keep_levels(s, (uint32_t)to),
+        .fetching = s->fetch != NULL ? snapshot_fetch_index(s->fetch) : 0,
+        .log_full = shard_log_full(s),
+        .fitness = shard_grade(s),
+        .time_ms = s->time.known ? shard_time_ms(s) : 0};
     struct block *frame;
     if (message_encode(&env, m, &frame) != OK) {
         s->dropped_total++;

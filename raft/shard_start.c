@@ -1,10 +1,10 @@
 /* Birth and start of a shard replica.
  *
- * Birth: the environment is created -> its name and the first entry (the members at the founding)
+ * Birth: the environment is created -> its name and the first entry (the members at the bootstrap)
  * go into the log -> both are durable. Start: the environment goes back to its durable checkpoint
  * -> the engine starts from the log -> running.
  *
- * A start can fail in three ways. The environment is lost: the replica still votes, and a copy
+ * A start can fail in three ways. The environment is lost: the replica still votes, and a snapshot
  * repairs it. The log has lost acknowledged entries: the replica never votes again under this id. A
  * rule is broken: the replica is refused, with the reason. */
 #include <stdlib.h>
@@ -38,7 +38,8 @@ static void born(struct shard *s)
 {
     struct log_new_entry first = {.term = 1, .type = ENTRY_CHANGE};
     if (shard_first_configuration(&s->o, &first.payload) != OK) {
-        host_fail(s->host, STATUS_NO_MEMORY, "MQ-MEMORY", "out of memory while founding a shard");
+        host_fail(s->host, STATUS_NO_MEMORY, "MQ-MEMORY",
+                  "out of memory while bootstrapping a shard");
         return;
     }
     struct log_state state = {.shard = s->o.shard,
@@ -52,17 +53,17 @@ static void born(struct shard *s)
         state.configuration = first.payload;
     }
     shard_keep_log_state(s, &state);
-    s->founding_sequence = shard_put_state(s);
+    s->bootstrap_sequence = shard_put_state(s);
     if (!s->o.joins && s->o.seed_index == 0) {
-        s->founding_sequence = log_append(s->host->log, s->o.shard, 1, &first, 1);
+        s->bootstrap_sequence = log_append(s->host->log, s->o.shard, 1, &first, 1);
     }
     block_unref(first.payload);
     s->dirty = true;
-    log_info("event=shard.founded shard=%u name=%s replica=%016llx", s->o.shard, s->o.name,
+    log_info("event=shard.bootstrapped shard=%u name=%s replica=%016llx", s->o.shard, s->o.name,
              (unsigned long long)s->o.replica);
 }
 
-/* A store is useless if its checkpoint lies below the log. A copy repairs it (K4). */
+/* A db is useless if its checkpoint lies below the log. A snapshot repairs it (K4). */
 static void judge_reach(struct shard *s)
 {
     if (s->open_status == OK && s->log_state.replica != 0 &&
@@ -81,7 +82,7 @@ static void on_opened(struct job *j)
         return;
     }
     if (s->open_status ==
-        STATUS_BUSY) { /* a query, a copy or a checkpoint still holds the environment */
+        STATUS_BUSY) { /* a query, a snapshot or a checkpoint still holds the environment */
         s->reopen = true;
         s->reopen_ms = host_now(s->host) + OPEN_RETRY_MS;
         return;
@@ -105,7 +106,7 @@ static void on_opened(struct job *j)
                 s->open_status == STATUS_VERSION;
     if (lost && s->log_state.replica != 0) {
         s->lost = true;
-        s->barred_ms = 0; /* its own state is no good: any copy is better */
+        s->barred_ms = 0; /* its own state is no good: any snapshot is better */
         shard_start_engine(s);
         if (s->engine != NULL && s->open_status == STATUS_VERSION) {
             shard_lose_environment(s, STATUS_VERSION);
@@ -113,7 +114,7 @@ static void on_opened(struct job *j)
         }
         if (s->engine != NULL) {
             shard_set_state(s, SHARD_LOST,
-                            "environment lost (%s); the log is whole, a copy repairs it",
+                            "environment lost (%s); the log is whole, a snapshot repairs it",
                             s->open_error.text);
         }
         return;
@@ -239,16 +240,17 @@ enum status shard_begin(struct shard *s, struct error *e)
     if (st != NULL) {
         return begin_known(s, st);
     }
-    if (!s->o.found) {
-        return error_set(e, STATUS_NOT_FOUND,
-                         "shard %s was never on this node and may not be founded here; add this "
-                         "node with clusterctl member replace",
-                         s->o.name);
+    if (!s->o.may_bootstrap) {
+        return error_set(
+            e, STATUS_NOT_FOUND,
+            "shard %s was never on this node and may not be bootstrapped here; add this "
+            "node with clusterctl member replace",
+            s->o.name);
     }
     if (log_ever_damaged(s->host->log)) {
-        return error_set(
-            e, STATUS_PERMISSION,
-            "the log of this node was damaged once: it founds no shard; replace the node's data");
+        return error_set(e, STATUS_PERMISSION,
+                         "the log of this node was damaged once: it bootstraps no shard; replace "
+                         "the node's data");
     }
     if (shard_witness(s)) {
         born(s);
@@ -272,7 +274,7 @@ static const char *log_hole(const struct shard *s, uint64_t first, uint64_t last
         return "the log ends below its snapshot";
     }
     if (!s->lost && s->applier.applied > last && s->applier.applied > s->log_state.snapshot_index) {
-        return "the store is ahead of the log";
+        return "the database is ahead of the log";
     }
     return NULL;
 }

@@ -84,7 +84,7 @@ static void view_peer(const struct shard *s, uint32_t i, uint64_t now_ms,
     if (!shard_is_leader(s)) {
         return;
     }
-    out->pending = s->peers[i].seat != shard_wish(m) || !shard_members_settled(s);
+    out->pending = s->peers[i].role != shard_wish(m) || !shard_members_settled(s);
     out->match_known = true;
     out->match_index = i == s->self ? s->stored : engine_match(s->engine, m->replica);
     uint64_t last = engine_last_index(s->engine);
@@ -140,8 +140,8 @@ void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *o
     v->checkpoints_total = s->checkpoints_total;
     v->checkpointing = s->checkpointer.running;
     if (s->fetch != NULL) {
-        v->copy_from = copy_fetch_node(s->fetch);
-        v->copy_bytes = copy_fetch_bytes(s->fetch, &v->copy_size);
+        v->snapshot_from = snapshot_fetch_node(s->fetch);
+        v->snapshot_bytes = snapshot_fetch_bytes(s->fetch, &v->snapshot_size);
     }
     if (!shard_active(s)) {
         return;

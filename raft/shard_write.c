@@ -68,7 +68,7 @@ static void answer_applied(struct shard *s)
 }
 
 /* A client may have as many bytes waiting as are still free. So no client can take all the room. */
-static bool has_share(const struct shard *s, const struct shard_submit *r)
+static bool has_allowance(const struct shard *s, const struct shard_submit *r)
 {
     const struct shard_writer *w = &s->writer;
     const struct fair_item *first = fair_first(&w->turns, r->client);
@@ -88,7 +88,7 @@ static enum status admit(const struct shard *s, const struct shard_submit *r)
     if (r->command.size > COMMAND_BYTES_MAX) {
         return STATUS_TOO_BIG;
     }
-    if (!has_share(s, r)) {
+    if (!has_allowance(s, r)) {
         return STATUS_OVERLOAD;
     }
     if (s->state == SHARD_STOPPED) {

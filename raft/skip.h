@@ -7,7 +7,8 @@
  *
  * Later a replica comes to the skip itself. If it finds the row, nothing is left to do. Without the
  * row it has applied the entry, and its state differs from the others'. Then it goes back to its
- * own checkpoint, if that is older than the entry. Otherwise it takes a copy from beyond the skip.
+ * own checkpoint, if that is older than the entry. Otherwise it takes a snapshot from beyond the
+ * skip.
  *
  * Only a leader that is stopped itself appends a skip. So there is at least one state without the
  * entry. If that state is lost, and all others have applied the entry, they stop before the skip. A
@@ -17,7 +18,7 @@
 
 #include "raft/log.h"
 
-#define SKIPS_MAX 32u /* that one replica knows ahead; at one more it takes a copy */
+#define SKIPS_MAX 32u /* that one replica knows ahead; at one more it takes a snapshot */
 
 struct skip {
     uint64_t index, term; /* of the entry that is skipped */

@@ -34,7 +34,7 @@ struct sm_descriptor {
     uint8_t digest[16];
     struct block *configuration; /* encoded, counted; of the last change at or below index */
     uint64_t configuration_index;
-    uint64_t size;  /* bytes of a copy */
+    uint64_t size;  /* bytes of a snapshot */
     uint32_t level; /* feature level that a release must understand to read it */
 };
 
@@ -60,7 +60,7 @@ struct sm_results {
 };
 
 struct sm_checkpoint; /* the state machine's, between begin and release */
-struct sm_copy;
+struct sm_snapshot;
 struct sm_install;
 
 /* When something is due, for the leader's ticks. Times are replicated times; 0 = nothing is due. */
@@ -73,7 +73,7 @@ struct sm_due {
 };
 
 struct sm_ops {
-    /* apply lane. Creates an empty environment for a shard that this node founds. Durable on
+    /* apply lane. Creates an empty environment for a shard that this node bootstraps. Durable on
      * return. */
     enum status (*create)(void *sm, const struct epoch *epoch, struct uuid *out_environment,
                           struct error *e);
@@ -89,8 +89,8 @@ struct sm_ops {
      * results may be NULL (followers).
      *
      * NO_SPACE and NO_MEMORY: none of these entries has been applied, and they come again later.
-     * VERSION and NO_KEY: this node lacks the release, or the key, that an entry needs; the store
-     * stays good. After any other failure the store is lost, and *out_position is the index before
+     * VERSION and NO_KEY: this node lacks the release, or the key, that an entry needs; the db
+     * stays good. After any other failure the db is lost, and *out_position is the index before
      * the entry that failed. */
     enum status (*apply)(void *sm, const struct sm_entry *entries, uint32_t n,
                          struct sm_results *results, struct sm_position *out_position);
@@ -107,13 +107,13 @@ struct sm_ops {
     void (*checkpoint_release)(void *sm, struct sm_checkpoint *c,
                                bool durable); /* apply lane; frees c */
 
-    /* copy lane. An open copy pins the newest durable checkpoint. Several copies may share one. */
-    enum status (*copy_open)(void *sm, uint64_t min_index, struct sm_copy **out_copy,
-                             struct sm_descriptor *out_descriptor);
-    enum status (*copy_read)(struct sm_copy *copy, uint64_t offset, uint8_t *data, size_t size,
-                             size_t *out_size);
-    void (*copy_close)(struct sm_copy *copy);
-    /* copy lane. */
+    /* snapshot lane. An open snapshot pins the newest durable checkpoint. Several may share one. */
+    enum status (*snapshot_open)(void *sm, uint64_t min_index, struct sm_snapshot **out_snapshot,
+                                 struct sm_descriptor *out_descriptor);
+    enum status (*snapshot_read)(struct sm_snapshot *snapshot, uint64_t offset, uint8_t *data,
+                                 size_t size, size_t *out_size);
+    void (*snapshot_close)(struct sm_snapshot *snapshot);
+    /* snapshot lane. */
     enum status (*install_begin)(void *sm, const struct sm_descriptor *d,
                                  struct sm_install **out_i);
     enum status (*install_write)(struct sm_install *i, uint64_t offset, const uint8_t *data,

@@ -10,7 +10,7 @@
 
 #include "base/must.h"
 #include "base/text.h"
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 struct bytes apply_text(const char *s)
 {
@@ -90,8 +90,8 @@ static enum status apply_level_test(struct apply *a)
 static enum status dispatch(struct apply *a, const Mq__Command *c)
 {
     switch (c->body_case) {
-        case MQ__COMMAND__BODY_FOUNDING:
-            return apply_founding(a, c->founding);
+        case MQ__COMMAND__BODY_LAYOUT:
+            return apply_layout(a, c->layout);
         case MQ__COMMAND__BODY_USER_ASSIGN:
             return apply_user_assign(a, c->user_assign);
         case MQ__COMMAND__BODY_OWNER:
@@ -236,7 +236,7 @@ static struct session_row *session_of(struct apply *a, const struct batch_item *
 {
     struct session_row *s = rows_session_find(a->rows, item->session.position);
     if (s == NULL || s->token.epoch != item->session.epoch ||
-        s->expires_ms <= a->rows->system.time_ms || s->taker != share_taker(a)) {
+        s->expires_ms <= a->rows->system.time_ms || s->taker != allowance_taker(a)) {
         *out_status = apply_refuse(a, REFUSAL_SESSION_UNKNOWN);
         return NULL;
     }

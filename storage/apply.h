@@ -30,7 +30,7 @@
     60000u /* another store may take over an unfinished new generation after this */
 #define DICT_OPS_MAX             1000u
 #define DICT_INCREMENTS_MAX      90u /* their answers fit ANSWER_BYTES_MAX */
-#define FOUNDING_BYTES_MAX       262144u
+#define LAYOUT_BYTES_MAX         262144u
 #define SETTINGS_MAX             64u
 #define SETTING_KEY_BYTES_MAX    64u
 #define SETTING_VALUE_BYTES_MAX  2048u
@@ -71,7 +71,7 @@ struct apply_sink {
 
 /* Applies the payload of one entry, then brings the digest up to date. A payload that is no batch
  * changes nothing and has no answers. After any status but OK the environment can't go on. sink may
- * be NULL. */
+ * be NULL. Errors: NO_MEMORY, CORRUPT, or another failure of env.h. */
 enum status apply_batch(struct apply *a, uint64_t index, struct bytes batch,
                         const struct apply_sink *sink);
 
@@ -94,9 +94,10 @@ void apply_owner_put(struct apply *a, struct bytes user, const struct owner_row 
 struct token apply_token(const struct apply *a);
 bool apply_token_equal(const Mq__Token *t, struct token own);
 
-/* The handlers. */
+/* The handlers. Each returns OK, the status of a refusal (proto/refusal.h lists them), or a failure
+ * of the environment, such as CORRUPT or NO_MEMORY. */
 enum status apply_setting_set(struct apply *a, const Mq__SettingSet *c);
-enum status apply_founding(struct apply *a, const Mq__Founding *c);
+enum status apply_layout(struct apply *a, const Mq__Layout *c);
 bool apply_shard_known(struct apply *a, uint32_t shard); /* to the layout of this directory */
 void apply_answer_user(struct apply *a, uint32_t shard, uint64_t generation);
 enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c);
@@ -219,7 +220,8 @@ void apply_held_settle(struct mailbox_row *m);
 /* Accepts them; a job does it. */
 void apply_held_release(struct apply *a, const struct mailbox_row *m, const char *user);
 
-/* apply_user_end.c: the user's mail was deleted everywhere long ago, or the removal has begun. */
+/* apply_user_end.c: the user's mail was deleted everywhere long ago, or the removal has begun.
+ * Errors: CORRUPT, or another failure of env.h. */
 enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, uint64_t now_ms,
                             bool *out_end);
 

@@ -7,7 +7,7 @@
  *   write   carries out the operations in order
  *
  * An expired entry counts as absent, even if no tick has removed it yet. */
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #include <string.h>
 
@@ -162,18 +162,18 @@ static enum status plan_op(struct apply *a, const Mq__DictOp *op, struct planned
     return OK;
 }
 
-/* ---- shares: an entry counts with its key, for whoever wrote it last ---- */
+/* ---- allowances: an entry counts with its key, for whoever wrote it last ---- */
 
 void apply_dict_count(struct apply *a, uint64_t taker, uint64_t before, uint64_t after)
 {
-    uint64_t now = share_taker(a);
+    uint64_t now = allowance_taker(a);
     a->rows->system.dict_bytes += after - before;
     if (taker == now) {
-        share_change(a, SHARE_DICT, 0, now, (int64_t)(after - before));
+        allowance_change(a, ALLOWANCE_DICT, 0, now, (int64_t)(after - before));
         return;
     }
-    share_change(a, SHARE_DICT, 0, taker, -(int64_t)before);
-    share_change(a, SHARE_DICT, 0, now, (int64_t)after);
+    allowance_change(a, ALLOWANCE_DICT, 0, taker, -(int64_t)before);
+    allowance_change(a, ALLOWANCE_DICT, 0, now, (int64_t)after);
 }
 
 /* The bytes by which the entry grows. */
@@ -208,7 +208,8 @@ static void write_op(struct apply *a, const Mq__DictOp *op, const struct planned
         return;
     }
     bool due_stands = there && row.expires_ms == p->expires_ms;
-    struct dict_row now = {.expires_ms = p->expires_ms, .taker = share_taker(a), .value = p->value};
+    struct dict_row now = {
+        .expires_ms = p->expires_ms, .taker = allowance_taker(a), .value = p->value};
     if (p->hashed) {
         now.key = apply_data(op->key);
     }
@@ -257,8 +258,8 @@ enum status apply_dict(struct apply *a, const Mq__DictTransaction *c)
         }
         grows += growth(a, c->ops[i], &plan[i]);
     }
-    if (grows > 0 && !share_has_room(a, SHARE_DICT, 0, a->rows->system.dict_bytes, DICT_BYTES_MAX,
-                                     (uint64_t)grows)) {
+    if (grows > 0 && !allowance_has_room(a, ALLOWANCE_DICT, 0, a->rows->system.dict_bytes,
+                                         DICT_BYTES_MAX, (uint64_t)grows)) {
         return apply_refuse(a, REFUSAL_DICT_FULL);
     }
     for (size_t i = 0; i < c->n_ops; i++) {

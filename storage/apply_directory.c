@@ -1,4 +1,4 @@
-/* The commands of the directory (founding, users), and `owner`, which tells a shard that it has a
+/* The commands of the directory (layout, users), and `owner`, which tells a shard that it has a
  * user. */
 #include "storage/apply.h"
 
@@ -6,19 +6,21 @@
 
 #include "proto/layout.h"
 #include "proto/tls.h"
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 #include "storage/record_queue.h"
 
-static const struct key founding_key = {.data = "founding", .size = 8};
+/* This key is written into the db. It keeps its older word, so that the recorded log still gives
+ * its digests (test_recorded.c). */
+static const struct key layout_key = {.data = "founding", .size = 8};
 
 /* In the arena. NULL: there is none, or rows have failed. */
-static const Mq__Founding *layout_get(struct apply *a)
+static const Mq__Layout *layout_get(struct apply *a)
 {
     struct bytes value;
-    if (!rows_get(a->rows, TABLE_SYSTEM, &founding_key, &value)) {
+    if (!rows_get(a->rows, TABLE_SYSTEM, &layout_key, &value)) {
         return NULL;
     }
-    Mq__Founding *f = mq__founding__unpack(&a->arena->allocator, value.size, value.data);
+    Mq__Layout *f = mq__layout__unpack(&a->arena->allocator, value.size, value.data);
     if (f == NULL) {
         rows_fail(a->rows, a->arena->no_memory ? STATUS_NO_MEMORY : STATUS_CORRUPT);
     }
@@ -26,7 +28,7 @@ static const Mq__Founding *layout_get(struct apply *a)
 }
 
 /* Moves k to the next user whose shard the layout lacks. False: there is none. */
-static bool next_orphan(struct apply *a, const Mq__Founding *layout, struct key *k)
+static bool next_orphan(struct apply *a, const Mq__Layout *layout, struct key *k)
 {
     struct bytes key, value;
     struct user_row row;
@@ -47,7 +49,7 @@ static bool next_orphan(struct apply *a, const Mq__Founding *layout, struct key 
 }
 
 /* Only queues may lose their shard. Their feeds report them anew, and they get another one. */
-static enum status drop_shards(struct apply *a, const Mq__Founding *next)
+static enum status drop_shards(struct apply *a, const Mq__Layout *next)
 {
     struct key queue = key_text(0, apply_text(QUEUE_USER_PREFIX)), k = {.size = 0};
     while (next_orphan(a, next, &k)) {
@@ -61,14 +63,14 @@ static enum status drop_shards(struct apply *a, const Mq__Founding *next)
     return OK;
 }
 
-static enum status make_way(struct apply *a, const Mq__Founding *next)
+static enum status make_way(struct apply *a, const Mq__Layout *next)
 {
-    const Mq__Founding *now = layout_get(a);
+    const Mq__Layout *now = layout_get(a);
     if (now == NULL || binary_equal(now->cluster_id, next->restored_from)) {
         return a->rows->failed;
     }
-    if (next->version == 0 || !binary_equal(now->founding_id, next->founding_id)) {
-        return apply_refuse(a, REFUSAL_FOUNDED_OTHERWISE);
+    if (next->version == 0 || !binary_equal(now->bootstrap_id, next->bootstrap_id)) {
+        return apply_refuse(a, REFUSAL_BOOTSTRAPPED_OTHERWISE);
     }
     if (next->version != now->version + 1) {
         return apply_refuse(a, REFUSAL_LAYOUT_CHANGED);
@@ -81,40 +83,40 @@ static enum status make_way(struct apply *a, const Mq__Founding *next)
     return OK;
 }
 
-enum status apply_founding(struct apply *a, const Mq__Founding *c)
+enum status apply_layout(struct apply *a, const Mq__Layout *c)
 {
     struct bytes old;
     if (a->shard != SHARD_DIRECTORY) {
-        return apply_refuse(a, REFUSAL_FOUNDING_ELSEWHERE);
+        return apply_refuse(a, REFUSAL_LAYOUT_ELSEWHERE);
     }
-    if (c->cluster_id.len != 16 || c->founding_id.len != 16 || c->n_nodes == 0 ||
+    if (c->cluster_id.len != 16 || c->bootstrap_id.len != 16 || c->n_nodes == 0 ||
         c->n_nodes > NODES_MAX || c->n_shards == 0 || c->n_shards > SHARDS_MAX) {
-        return apply_refuse(a, REFUSAL_FOUNDING_INCOMPLETE);
+        return apply_refuse(a, REFUSAL_LAYOUT_INCOMPLETE);
     }
-    size_t size = mq__founding__get_packed_size(c);
-    if (size > FOUNDING_BYTES_MAX) {
-        return apply_refuse(a, REFUSAL_FOUNDING_TOO_BIG);
+    size_t size = mq__layout__get_packed_size(c);
+    if (size > LAYOUT_BYTES_MAX) {
+        return apply_refuse(a, REFUSAL_LAYOUT_TOO_BIG);
     }
     uint8_t *bytes = arena_alloc(a->arena, size);
     if (bytes == NULL) {
         rows_fail(a->rows, STATUS_NO_MEMORY);
         return STATUS_NO_MEMORY;
     }
-    mq__founding__pack(c, bytes);
-    if (rows_get(a->rows, TABLE_SYSTEM, &founding_key, &old) && old.size == size &&
+    mq__layout__pack(c, bytes);
+    if (rows_get(a->rows, TABLE_SYSTEM, &layout_key, &old) && old.size == size &&
         memcmp(old.data, bytes, size) == 0) {
         return OK;
     }
     enum status s = make_way(a, c);
     if (s == OK) {
-        rows_put(a->rows, TABLE_SYSTEM, &founding_key, (struct bytes){bytes, size});
+        rows_put(a->rows, TABLE_SYSTEM, &layout_key, (struct bytes){bytes, size});
     }
     return s;
 }
 
 bool apply_shard_known(struct apply *a, uint32_t shard)
 {
-    const Mq__Founding *f = layout_get(a);
+    const Mq__Layout *f = layout_get(a);
     return f != NULL && layout_shard(f, shard) != NULL;
 }
 
@@ -151,10 +153,10 @@ enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c)
             return apply_refuse(a, REFUSAL_ASSIGNED_OTHERWISE);
         }
     } else if (a->author.kind == TLS_HOST) { /* it has reported the user (node/data/user_rule.h) */
-        if (!share_has_room(a, SHARE_USERS, 0, 0, USERS_BY_HOST_MAX, 1)) {
+        if (!allowance_has_room(a, ALLOWANCE_USERS, 0, 0, USERS_BY_HOST_MAX, 1)) {
             return apply_refuse(a, REFUSAL_USERS_FULL);
         }
-        share_change(a, SHARE_USERS, 0, share_taker(a), 1);
+        allowance_change(a, ALLOWANCE_USERS, 0, allowance_taker(a), 1);
     }
     struct user_row row = {.shard = c->shard, .flags = c->flags, .priority = priority};
     uint8_t bytes[512];

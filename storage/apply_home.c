@@ -6,8 +6,8 @@
  *   set      an administrator names the next home. Nothing else changes yet
  *   confirm  the feed of the next home is ready: it lets no copy of the old home's mail in any
  *            more. Only now the home changes
- *   mend     an administrator wants home and copy equal again (node/bodies/mend.h). This ends when
- *            the feed of the home confirms it, and with any other order
+ *   repair   an administrator wants home and copy equal again (mailhost/copy/repair.h). This ends
+ *            when the feed of the home confirms it, and with any other order
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
@@ -111,14 +111,15 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
     }
     struct home h = owner.home;
     bool stays = store == h.store && h.next == 0;
-    if (c->mend == MEND_NONE && h.mend == MEND_NONE && (store == h.next || stays)) {
+    if (c->repair == REPAIR_NONE && h.repair == REPAIR_NONE && (store == h.next || stays)) {
         return OK; /* said twice */
     }
-    if (c->generation != h.generation || c->mend >= MENDS || (c->mend != MEND_NONE && !stays)) {
+    if (c->generation != h.generation || c->repair >= REPAIRS ||
+        (c->repair != REPAIR_NONE && !stays)) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
     }
-    h.mend = (uint8_t)c->mend;
-    h.mend_ms = a->rows->system.time_ms;
+    h.repair = (uint8_t)c->repair;
+    h.repair_ms = a->rows->system.time_ms;
     if (h.store != 0 && store != h.store && c->old_host[0] == '\0') {
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }
@@ -141,8 +142,8 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
         return a->rows->failed;
     }
     if (store != 0 && store == owner.home.store && c->generation == owner.home.generation) {
-        if (owner.home.mend != MEND_NONE && c->mend_ms == owner.home.mend_ms) {
-            owner.home.mend = MEND_NONE;
+        if (owner.home.repair != REPAIR_NONE && c->repair_ms == owner.home.repair_ms) {
+            owner.home.repair = REPAIR_NONE;
             apply_owner_put(a, user, &owner);
         }
         return OK; /* else it was said twice */

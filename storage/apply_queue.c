@@ -14,7 +14,7 @@
 
 #include <string.h>
 
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #define OUTCOME(name) MQ__QUEUE_RECIPIENT__OUTCOME__##name
 #define EVENT(name)   MQ__QUEUE_EVENT__KIND__##name
@@ -258,7 +258,8 @@ enum status apply_queue_report(struct apply *a, const Mq__QueueReport *c)
     s = s == OK ? check_sequence(a, q, c, &again) : s;
     if (s == OK && !again &&
         (q->row.open + c->n_items > QUEUE_OPEN_MAX ||
-         !share_has_room(a, SHARE_ITEMS, 0, a->rows->system.items, ITEMS_MAX, c->n_items))) {
+         !allowance_has_room(a, ALLOWANCE_ITEMS, 0, a->rows->system.items, ITEMS_MAX,
+                             c->n_items))) {
         s = apply_refuse(a, REFUSAL_QUEUE_FULL);
     }
     if (s != OK || again) {

@@ -37,7 +37,8 @@ struct queue {
     uint8_t out[ITEM_ROW_BYTES_MAX];
 };
 
-/* Checks names, owner and lease. The queue lives in the arena. */
+/* Checks names, owner and lease. The queue lives in the arena. Fails as a handler of apply.h does,
+ * with INVALID, MOVED or STALE_TOKEN for example. */
 enum status queue_begin(struct apply *a, const char *user, const char *instance,
                         const Mq__Token *lease, struct queue **out_q);
 void queue_end(struct queue *q);

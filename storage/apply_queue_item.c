@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 bool queue_id_ok(struct bytes id)
 {
@@ -104,8 +104,8 @@ void queue_end(struct queue *q)
     struct bytes what = key_bytes(&q->key);
     struct rows *rows = q->a->rows;
     int64_t more = (int64_t)q->row.open + q->row.closed - q->items;
-    q->row.taker = q->known ? q->row.taker : share_taker(q->a);
-    share_change(q->a, SHARE_ITEMS, 0, q->row.taker, more);
+    q->row.taker = q->known ? q->row.taker : allowance_taker(q->a);
+    allowance_change(q->a, ALLOWANCE_ITEMS, 0, q->row.taker, more);
     rows->system.items += (uint64_t)more;
     if (q->row.closed > 0 && !q->row.due) {
         rows_expiry_put(rows, rows->system.time_ms + QUEUE_CLOSED_TTL_MS, EXPIRY_QUEUE, what,

@@ -21,7 +21,7 @@
  * A page that would remove more than REPORT_REMOVALS_MAX rows, or look at more than
  * REPORT_SCAN_MAX, is applied only up to some UID. The answer says in_progress and next_uid, and
  * the next page must begin there (first_uid). */
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #include <string.h>
 
@@ -253,7 +253,7 @@ static enum status check_sums(struct apply *a, const struct page *p)
     for (size_t i = 0; i < p->c->n_messages; i++) {
         more += p->c->messages[i]->size;
     }
-    if (!share_allows(own, used, MAILBOX_SIZE_MAX, more)) {
+    if (!allowance_allows(own, used, MAILBOX_SIZE_MAX, more)) {
         return apply_refuse(a, REFUSAL_MAILBOX_SIZE);
     }
     return g == NULL && a->rows->system.next_generation == UINT32_MAX
@@ -263,13 +263,13 @@ static enum status check_sums(struct apply *a, const struct page *p)
 
 static bool store_has_room(struct apply *a, const struct mailbox_row *m)
 {
-    uint64_t taker = share_taker(a);
+    uint64_t taker = allowance_taker(a);
     unsigned own = 0;
     for (unsigned i = 0; i < m->cursor_count; i++) {
         const struct store_row *s = rows_store_state(a->rows, m->cursors[i].store, false);
         own += s != NULL && s->taker == taker;
     }
-    return share_allows(own, m->cursor_count, SLOTS_MAX, 1); /* those being cleared included */
+    return allowance_allows(own, m->cursor_count, SLOTS_MAX, 1); /* those being cleared included */
 }
 
 /* Is there room for a new mailbox, or for another store of it? */
@@ -278,8 +278,8 @@ static enum status check_room(struct apply *a, const struct page *p)
     if (p->m != NULL && p->cursor == NULL && !store_has_room(a, p->m)) {
         return apply_refuse(a, REFUSAL_MAILBOX_STORES_FULL);
     }
-    if (p->m == NULL &&
-        !share_has_room(a, SHARE_MAILBOXES, p->owner, p->mailboxes, MAILBOXES_PER_USER_MAX, 1)) {
+    if (p->m == NULL && !allowance_has_room(a, ALLOWANCE_MAILBOXES, p->owner, p->mailboxes,
+                                            MAILBOXES_PER_USER_MAX, 1)) {
         return apply_refuse(a, REFUSAL_MAILBOXES_FULL);
     }
     return a->rows->failed;
@@ -364,8 +364,8 @@ static bool make_target(struct apply *a, struct page *p)
         if (p->m == NULL) {
             return false;
         }
-        p->m->taker = share_taker(a);
-        share_change(a, SHARE_MAILBOXES, p->owner, p->m->taker, 1);
+        p->m->taker = allowance_taker(a);
+        allowance_change(a, ALLOWANCE_MAILBOXES, p->owner, p->m->taker, 1);
         count_mailboxes(a, p->c->user, 1);
     } else {
         follow_home(a, p);
@@ -582,7 +582,7 @@ void apply_mailbox_drop(struct apply *a, struct mailbox_row *m, const char *user
     }
     apply_generation_drop(a, &m->pending);
     apply_generation_drop(a, &m->current);
-    share_change(a, SHARE_MAILBOXES, m->owner, m->taker, -1);
+    allowance_change(a, ALLOWANCE_MAILBOXES, m->owner, m->taker, -1);
     rows_mailbox_delete(a->rows, m);
     count_mailboxes(a, user, -1);
 }
@@ -656,7 +656,7 @@ static bool gave_way(struct apply *a, const struct page *p)
 {
     struct owner_row owner;
     return live_cursors(p->m) == 1 && apply_owner_get(a, apply_text(p->c->user), &owner) &&
-           owner.home.mend == MEND_RESTORE && owner.home.store == p->store;
+           owner.home.repair == REPAIR_RESTORE && owner.home.store == p->store;
 }
 
 static enum status delete_mailbox(struct apply *a, struct page *p)

@@ -1,6 +1,6 @@
 /* Opens and closes sessions. The id of a session is (epoch, log position) of the command that
  * opened it. */
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #include <string.h>
 
@@ -16,7 +16,7 @@ enum status apply_session_open(struct apply *a, const Mq__SessionOpen *c)
     if (client.size > 0 && !apply_name_ok(client, 255)) {
         return apply_refuse(a, REFUSAL_CLIENT_NAME);
     }
-    if (!share_has_room(a, SHARE_SESSIONS, 0, a->rows->system.sessions, SESSIONS_MAX, 1)) {
+    if (!allowance_has_room(a, ALLOWANCE_SESSIONS, 0, a->rows->system.sessions, SESSIONS_MAX, 1)) {
         return apply_refuse(a, REFUSAL_SESSIONS_FULL);
     }
     struct token id = apply_token(a);
@@ -26,7 +26,7 @@ enum status apply_session_open(struct apply *a, const Mq__SessionOpen *c)
     }
     uint8_t what[8];
     s->token = id;
-    s->taker = share_taker(a);
+    s->taker = allowance_taker(a);
     s->expires_ms = a->rows->system.time_ms + SESSION_TTL_MS;
     s->due_ms = s->expires_ms;
     s->client_size = (uint8_t)client.size;
@@ -36,7 +36,7 @@ enum status apply_session_open(struct apply *a, const Mq__SessionOpen *c)
     rows_expiry_put(a->rows, s->due_ms, EXPIRY_SESSION, position_bytes(id.position, what),
                     (struct bytes){NULL, 0});
     a->rows->system.sessions++;
-    share_change(a, SHARE_SESSIONS, 0, s->taker, 1);
+    allowance_change(a, ALLOWANCE_SESSIONS, 0, s->taker, 1);
     a->token = (Mq__Token)MQ__TOKEN__INIT;
     a->token.epoch = id.epoch;
     a->token.position = id.position;
@@ -52,7 +52,7 @@ void apply_session_remove(struct apply *a, struct session_row *s)
         struct key k = key_u64_u32(s->token.position, slot);
         rows_delete(a->rows, TABLE_ANSWER, &k);
     }
-    share_change(a, SHARE_SESSIONS, 0, s->taker, -1);
+    allowance_change(a, ALLOWANCE_SESSIONS, 0, s->taker, -1);
     rows_session_delete(a->rows, s);
     a->rows->system.sessions--;
 }
@@ -61,7 +61,7 @@ enum status apply_session_close(struct apply *a, const Mq__SessionClose *c)
 {
     struct session_row *s =
         c->session == NULL ? NULL : rows_session_find(a->rows, c->session->position);
-    if (s == NULL || s->token.epoch != c->session->epoch || s->taker != share_taker(a)) {
+    if (s == NULL || s->token.epoch != c->session->epoch || s->taker != allowance_taker(a)) {
         return a->rows->failed != OK ? a->rows->failed : apply_refuse(a, REFUSAL_SESSION_CLOSED);
     }
     uint8_t what[8];

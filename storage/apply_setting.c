@@ -36,7 +36,7 @@ static Mq__Settings *load(struct apply *a)
     return s;
 }
 
-static enum status store(struct apply *a, const Mq__Settings *s)
+static enum status save(struct apply *a, const Mq__Settings *s)
 {
     size_t size = mq__settings__get_packed_size(s);
     uint8_t *bytes = arena_alloc(a->arena, size);
@@ -142,5 +142,5 @@ enum status apply_setting_set(struct apply *a, const Mq__SettingSet *c)
         return status;
     }
     s->version++;
-    return store(a, s);
+    return save(a, s);
 }

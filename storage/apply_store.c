@@ -19,7 +19,7 @@
  *
  * Each command also adjusts the sums of each store: it compares what the mailbox adds before and
  * after. */
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #include <string.h>
 
@@ -89,7 +89,7 @@ void apply_store_heard(struct apply *a, uint32_t number, struct bytes site, enum
 uint32_t apply_store_new(struct apply *a, struct bytes name)
 {
     uint32_t number = 0;
-    if (share_has_room(a, SHARE_STORES, 0, a->rows->system.stores, STORES_MAX, 1)) {
+    if (allowance_has_room(a, ALLOWANCE_STORES, 0, a->rows->system.stores, STORES_MAX, 1)) {
         number = rows_store_new(a->rows, name);
     }
     struct store_row *s = number == 0 ? NULL : rows_store_state(a->rows, number, true);
@@ -97,8 +97,8 @@ uint32_t apply_store_new(struct apply *a, struct bytes name)
         apply_refuse(a, REFUSAL_STORES_FULL);
         return 0;
     }
-    s->taker = share_taker(a);
-    share_change(a, SHARE_STORES, 0, s->taker, 1);
+    s->taker = allowance_taker(a);
+    allowance_change(a, ALLOWANCE_STORES, 0, s->taker, 1);
     a->rows->system.stores++;
     return number;
 }

@@ -11,7 +11,7 @@
  * first. */
 #include <string.h>
 
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #define STEP_MAILBOXES_MAX 32u
 #define STEP_SCAN_MAX      16384u
@@ -218,7 +218,7 @@ enum progress apply_store_forget_step(struct apply *a, struct job_row *j, uint32
         if (s->place == s->number && s->site_size > 0) {
             leave_place(a, s);
         }
-        share_change(a, SHARE_STORES, 0, s->taker, -1);
+        allowance_change(a, ALLOWANCE_STORES, 0, s->taker, -1);
         a->rows->system.stores--;
         rows_store_delete(a->rows, s);
     }

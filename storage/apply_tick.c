@@ -249,6 +249,9 @@ static enum progress clear_slot(struct apply *a, struct job_row *j, uint32_t *le
     }
     struct store_sums before;
     apply_sums_take(m, &before);
+    if (leads) { /* a report of a copy has ended the hold if it came before the first message */
+        apply_held_begin(a, m, lead->store);
+    }
     bool more = apply_job_uids(a, j, uids, max, &n);
     for (uint32_t i = 0; i < n && a->rows->failed == OK; i++) {
         apply_message_unmark(a, m, &m->current, uids[i], j->slot, leads, j->kind != JOB_CLEAR_SLOT);

@@ -14,7 +14,7 @@
  * again. It also finds users who left: their mail was deleted everywhere USER_LEFT_MS ago. A user
  * database that does not answer deletes nothing, and the deletions of a user whom it does not know
  * are held. So a held mailbox counts as deleted only while the feed that lost it still reports. */
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #include <string.h>
 
@@ -102,9 +102,9 @@ static enum refusal user_stays(struct apply *a, const struct owner_row *owner, u
     struct key k = key_u32(owner->number);
     struct bytes key, value;
     struct mailbox_row m;
-    enum refusal why = owner->home.next != 0 || owner->home.mend != 0 ? REFUSAL_MOVE_UNSETTLED
-                       : seek_own(a, TABLE_DICT, &k, &key, &value)    ? REFUSAL_MOVE_ENTRIES
-                                                                      : REFUSAL_NONE;
+    enum refusal why = owner->home.next != 0 || owner->home.repair != 0 ? REFUSAL_MOVE_UNSETTLED
+                       : seek_own(a, TABLE_DICT, &k, &key, &value)      ? REFUSAL_MOVE_ENTRIES
+                                                                        : REFUSAL_NONE;
     while (why == REFUSAL_NONE && seek_own(a, TABLE_MAILBOX, &k, &key, &value)) {
         rows_fail(a->rows, mailbox_row_decode(key, value, &m));
         if (a->rows->failed != OK) {

@@ -1,4 +1,4 @@
-/* The side file, and the birth, opening and checkpoints of a store; see checkpoint.h and env.h.
+/* The side file, and the birth, opening and checkpoints of a db; see checkpoint.h and env.h.
  *
  * The side file, little-endian: magic "MQCP", version, sequence, shard, environment id, epoch
  * (number, id, parent), index, term, digest, index and size of the configuration, feature level,
@@ -11,7 +11,7 @@
 #include <xxhash.h>
 
 #include "base/must.h"
-#include "storage/store_state.h"
+#include "storage/db_state.h"
 
 #define SIDE_MAGIC   0x5043514du
 #define SIDE_VERSION 2u
@@ -20,7 +20,7 @@
 
 /* The pin exists before the side file: after that is durable, no step may fail. */
 struct checkpoint {
-    struct store_pin *pin;
+    struct db_pin *pin;
 };
 
 void checkpoint_descriptor_deinit(struct checkpoint_descriptor *d)
@@ -117,7 +117,7 @@ static enum status decode(const uint8_t *p, size_t size, struct checkpoint_descr
 enum status checkpoint_read(struct disk *disk, const char *directory,
                             struct checkpoint_descriptor *out_d, struct error *e)
 {
-    char path[STORE_PATH_MAX + 32];
+    char path[DB_PATH_MAX + 32];
     uint8_t *data;
     size_t size;
     snprintf(path, sizeof(path), "%s/" CHECKPOINT_FILE, directory);
@@ -132,7 +132,7 @@ enum status checkpoint_read(struct disk *disk, const char *directory,
                    : error_set(e, s, "%s: %s: %s", path, status_text(s),
                                s == STATUS_WRONG_FORMAT
                                    ? "nothing is changed: start the release that wrote it"
-                                   : "this environment is lost, a copy from another node heals it");
+                                   : "this environment is lost, another node repairs it");
 }
 
 /* ---- birth ---- */
@@ -154,9 +154,9 @@ static void parent_of(const char *path, unsigned up, char *out, size_t size)
     }
 }
 
-enum status store_directories_make(struct disk *disk, const char *directory)
+enum status db_directories_make(struct disk *disk, const char *directory)
 {
-    char path[STORE_PATH_MAX];
+    char path[DB_PATH_MAX];
     enum status s = OK;
     for (unsigned up = 3; up-- > 0 && s == OK;) {
         parent_of(directory, up, path, sizeof(path));
@@ -165,9 +165,9 @@ enum status store_directories_make(struct disk *disk, const char *directory)
     return s;
 }
 
-enum status store_directories_sync(struct disk *disk, const char *directory)
+enum status db_directories_sync(struct disk *disk, const char *directory)
 {
-    char path[STORE_PATH_MAX];
+    char path[DB_PATH_MAX];
     enum status s = OK;
     for (unsigned up = 1; up <= 3 && s == OK; up++) {
         parent_of(directory, up, path, sizeof(path));
@@ -186,7 +186,7 @@ static enum status first_rows(struct env *env)
         return s;
     }
     struct bytes value = {bytes, position_row_encode(&row, bytes)};
-    s = env_put(txn, TABLE_POSITION, key_bytes(&store_position_key), value, true);
+    s = env_put(txn, TABLE_POSITION, key_bytes(&db_position_key), value, true);
     if (s != OK) {
         env_abort(txn);
         return s;
@@ -194,13 +194,13 @@ static enum status first_rows(struct env *env)
     return env_commit(txn);
 }
 
-enum status store_create(const struct store_options *o, const struct uuid *environment,
-                         const struct epoch *epoch, struct error *e)
+enum status db_create(const struct db_options *o, const struct uuid *environment,
+                      const struct epoch *epoch, struct error *e)
 {
-    struct env_options eo = store_env_options(o);
+    struct env_options eo = db_env_options(o);
     struct env *env = NULL;
     struct env_pin *pin = NULL;
-    enum status s = store_directories_make(o->disk, o->directory);
+    enum status s = db_directories_make(o->disk, o->directory);
     if (s != OK) {
         return error_set(e, s, "%s: %s", o->directory, status_text(s));
     }
@@ -219,7 +219,7 @@ enum status store_create(const struct store_options *o, const struct uuid *envir
                                           .meta = *env_pin_meta(pin)};
         s = checkpoint_write(o->disk, o->directory, &d);
     }
-    s = s == OK ? store_directories_sync(o->disk, o->directory) : s;
+    s = s == OK ? db_directories_sync(o->disk, o->directory) : s;
     env_pin_free(pin);
     env_close(env);
     return s == OK ? OK
@@ -228,14 +228,14 @@ enum status store_create(const struct store_options *o, const struct uuid *envir
 
 /* ---- opening ---- */
 
-static enum status check_position(struct store *s, const struct checkpoint_descriptor *d)
+static enum status check_position(struct db *s, const struct checkpoint_descriptor *d)
 {
     struct env_txn *txn;
     enum status status = env_begin_read(s->env, &txn);
     if (status != OK) {
         return status;
     }
-    status = store_read_position(txn, &s->position);
+    status = db_read_position(txn, &s->position);
     if (status == OK && (s->position.index != d->index || s->position.term != d->term ||
                          !digest_equal(s->position.digest, d->digest))) {
         status = STATUS_CORRUPT;
@@ -244,9 +244,9 @@ static enum status check_position(struct store *s, const struct checkpoint_descr
     return status;
 }
 
-static struct store *new_store(const struct store_options *o)
+static struct db *new_db(const struct db_options *o)
 {
-    struct store *s = calloc(1, sizeof(*s));
+    struct db *s = calloc(1, sizeof(*s));
     if (s == NULL) {
         return NULL;
     }
@@ -255,8 +255,8 @@ static struct store *new_store(const struct store_options *o)
     s->disk = o->disk;
     snprintf(s->directory, sizeof(s->directory), "%s", o->directory);
     s->shard = o->shard;
-    s->reserve_bytes = o->reserve_bytes != 0 ? o->reserve_bytes : STORE_RESERVE_BYTES;
-    s->pin_growth_bytes = o->pin_growth_bytes != 0 ? o->pin_growth_bytes : STORE_PIN_GROWTH_BYTES;
+    s->reserve_bytes = o->reserve_bytes != 0 ? o->reserve_bytes : DB_RESERVE_BYTES;
+    s->pin_growth_bytes = o->pin_growth_bytes != 0 ? o->pin_growth_bytes : DB_PIN_GROWTH_BYTES;
     digest_ring_init(&s->ring);
     lock_init(&s->lock);
     list_init(&s->pins);
@@ -265,28 +265,28 @@ static struct store *new_store(const struct store_options *o)
     return s;
 }
 
-static enum status open_at(const struct store_options *o, const struct checkpoint_descriptor *d,
-                           struct store **out_s, struct error *e)
+static enum status open_at(const struct db_options *o, const struct checkpoint_descriptor *d,
+                           struct db **out_s, struct error *e)
 {
-    struct env_options eo = store_env_options(o);
-    struct store_pin *pin = calloc(1, sizeof(*pin));
-    struct store *s = new_store(o);
+    struct env_options eo = db_env_options(o);
+    struct db_pin *pin = calloc(1, sizeof(*pin));
+    struct db *s = new_db(o);
     if (s == NULL || pin == NULL) {
         free(pin);
-        store_close(s);
+        db_close(s);
         return error_set(e, STATUS_NO_MEMORY, "%s", status_text(STATUS_NO_MEMORY));
     }
     enum status status = env_open(&eo, &d->meta, &s->env, &pin->pin, e);
     if (status != OK) {
         free(pin);
-        store_close(s);
+        db_close(s);
         return status;
     }
     checkpoint_descriptor_copy(&pin->descriptor, d);
-    store_pin_add(s, pin);
+    db_pin_add(s, pin);
     status = check_position(s, d);
     if (status != OK) {
-        store_close(s);
+        db_close(s);
         return error_set(e, status, "%s: its rows are not those of its checkpoint: %s",
                          o->directory, status_text(status));
     }
@@ -300,8 +300,8 @@ static enum status open_at(const struct store_options *o, const struct checkpoin
     return OK;
 }
 
-enum status store_open(const struct store_options *o, const struct uuid *environment,
-                       struct store **out_s, struct checkpoint_descriptor *out_d, struct error *e)
+enum status db_open(const struct db_options *o, const struct uuid *environment, struct db **out_s,
+                    struct checkpoint_descriptor *out_d, struct error *e)
 {
     struct checkpoint_descriptor d;
     enum status s = checkpoint_read(o->disk, o->directory, &d, e);
@@ -312,7 +312,7 @@ enum status store_open(const struct store_options *o, const struct uuid *environ
         s = error_set(e, STATUS_WRONG_NODE, "%s: its checkpoint is of another environment or shard",
                       o->directory);
     } else if (d.level > release_level) {
-        s = error_set(e, STATUS_VERSION, "its store has feature level %u", d.level);
+        s = error_set(e, STATUS_VERSION, "its database has feature level %u", d.level);
     }
     if (s == OK) {
         /* After kill -9 the side file may have its new name only in memory. The first writes would
@@ -332,24 +332,24 @@ enum status store_open(const struct store_options *o, const struct uuid *environ
 
 /* ---- the next one ---- */
 
-enum status checkpoint_begin(struct store *s, struct block *configuration,
+enum status checkpoint_begin(struct db *s, struct block *configuration,
                              uint64_t configuration_index, struct checkpoint **out_c)
 {
     if (s->in_flight != NULL) {
         return STATUS_BUSY;
     }
-    enum status status = store_commit(s, NULL);
+    enum status status = db_commit(s, NULL);
     if (status != OK) {
         return status;
     }
     struct checkpoint *c = calloc(1, sizeof(*c));
-    struct store_pin *p = calloc(1, sizeof(*p));
+    struct db_pin *p = calloc(1, sizeof(*p));
     status = c == NULL || p == NULL ? STATUS_NO_MEMORY : env_pin_new(s->env, &p->pin);
     if (status != OK) {
         free(c);
         free(p);
         if (!status_passes(status)) {
-            store_set_lost(s, status);
+            db_set_lost(s, status);
         }
         return status;
     }
@@ -375,7 +375,7 @@ enum status checkpoint_begin(struct store *s, struct block *configuration,
 
 /* There was no room for the temporary file. Nothing has changed, if a start would still read the
  * old side file. */
-static bool old_side_file_stands(struct store *s, const struct checkpoint *c)
+static bool old_side_file_stands(struct db *s, const struct checkpoint *c)
 {
     struct checkpoint_descriptor d;
     if (checkpoint_read(s->disk, s->directory, &d, NULL) != OK) {
@@ -385,12 +385,12 @@ static bool old_side_file_stands(struct store *s, const struct checkpoint *c)
     return d.sequence + 1 == c->pin->descriptor.sequence;
 }
 
-enum status checkpoint_finish(struct store *s, struct checkpoint *c,
+enum status checkpoint_finish(struct db *s, struct checkpoint *c,
                               struct checkpoint_descriptor *out_d)
 {
     enum status status = env_sync(s->env, "checkpoint.data");
     if (status != OK) {
-        store_set_lost(s, STATUS_IO); /* whatever it says: its pages are marked clean now */
+        db_set_lost(s, STATUS_IO); /* whatever it says: its pages are marked clean now */
         return STATUS_IO;
     }
     status = checkpoint_write(s->disk, s->directory, &c->pin->descriptor);
@@ -398,7 +398,7 @@ enum status checkpoint_finish(struct store *s, struct checkpoint *c,
         return status; /* release(durable = false), and the next checkpoint may succeed */
     }
     if (status != OK) {
-        store_set_lost(s, STATUS_IO);
+        db_set_lost(s, STATUS_IO);
         return STATUS_IO;
     }
     if (out_d != NULL) {
@@ -407,14 +407,14 @@ enum status checkpoint_finish(struct store *s, struct checkpoint *c,
     return OK;
 }
 
-void checkpoint_release(struct store *s, struct checkpoint *c, bool durable)
+void checkpoint_release(struct db *s, struct checkpoint *c, bool durable)
 {
     must(s->in_flight == c);
     s->in_flight = NULL;
     if (durable) {
-        store_pin_add(s, c->pin);
+        db_pin_add(s, c->pin);
     } else {
-        store_pin_free(c->pin);
+        db_pin_free(c->pin);
     }
     free(c);
 }

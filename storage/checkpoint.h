@@ -1,11 +1,11 @@
-/* Durable points of a store: opening the store at the newest one, and making the next one. env.h
+/* Durable points of a db: opening the db at the newest one, and making the next one. env.h
  * has the recipe.
  *
  *   begin     apply thread: commits, pins transaction N, reads both meta pages
  *   finish    sync thread: syncs the data, writes the side file, syncs the directory
  *   release   apply thread: drops the pin before N; only after that may the log be cut
  *
- * Only one checkpoint runs at a time. After a failed finish the environment is lost (store_lost),
+ * Only one checkpoint runs at a time. After a failed finish the environment is lost (db_lost),
  * and the checkpoint is never tried again. NO_SPACE is the exception: there was no room for the
  * side file, and the old checkpoint is still good. Release with durable = false and try again
  * later.
@@ -18,7 +18,7 @@
 #define MQ_STORAGE_CHECKPOINT_H
 
 #include "base/identity.h"
-#include "storage/store.h"
+#include "storage/db.h"
 
 #define CHECKPOINT_FILE                    "checkpoint"
 #define CHECKPOINT_CONFIGURATION_BYTES_MAX 65536u
@@ -41,28 +41,31 @@ void checkpoint_descriptor_deinit(struct checkpoint_descriptor *d);
 void checkpoint_descriptor_copy(struct checkpoint_descriptor *to,
                                 const struct checkpoint_descriptor *from);
 
-/* The side file alone. */
+/* The side file alone. Both fail with NO_MEMORY or as the disk does; reading also with CORRUPT or
+ * WRONG_FORMAT. */
 enum status checkpoint_read(struct disk *disk, const char *directory,
                             struct checkpoint_descriptor *out_d, struct error *e);
 enum status checkpoint_write(struct disk *disk, const char *directory,
                              const struct checkpoint_descriptor *d);
 
 /* Creates an empty state in a new directory, and missing parents up to <data>/shards. It is durable
- * on return. */
-enum status store_create(const struct store_options *o, const struct uuid *environment,
-                         const struct epoch *epoch, struct error *e);
+ * on return. Errors: NO_SPACE, NO_MEMORY, or another failure of env.h. */
+enum status db_create(const struct db_options *o, const struct uuid *environment,
+                      const struct epoch *epoch, struct error *e);
 /* Puts the environment back to its side file and opens it. WRONG_NODE when the side file is of
  * another environment or shard.
- * VERSION when the state has a later feature level than this release: the store stays as it is. */
-enum status store_open(const struct store_options *o, const struct uuid *environment,
-                       struct store **out_s, struct checkpoint_descriptor *out_d, struct error *e);
+ * VERSION when the state has a later feature level than this release: the db stays as it is. Also
+ * the failures of checkpoint_read() and env_open(). */
+enum status db_open(const struct db_options *o, const struct uuid *environment, struct db **out_s,
+                    struct checkpoint_descriptor *out_d, struct error *e);
 
 struct checkpoint;
-/* configuration may be NULL; a reference is taken. BUSY while another checkpoint runs. */
-enum status checkpoint_begin(struct store *s, struct block *configuration,
+/* configuration may be NULL; a reference is taken. BUSY while another checkpoint runs. Also the
+ * failures of db_commit(). Finish fails with NO_SPACE or IO. */
+enum status checkpoint_begin(struct db *s, struct block *configuration,
                              uint64_t configuration_index, struct checkpoint **out_c);
-enum status checkpoint_finish(struct store *s, struct checkpoint *c,
+enum status checkpoint_finish(struct db *s, struct checkpoint *c,
                               struct checkpoint_descriptor *out_d);
-void checkpoint_release(struct store *s, struct checkpoint *c, bool durable);
+void checkpoint_release(struct db *s, struct checkpoint *c, bool durable);
 
 #endif

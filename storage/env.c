@@ -502,32 +502,32 @@ static struct bytes from_val(MDB_val v)
 
 /* Each write transaction keeps one cursor for each database, so that a put finds the page of the
  * get before it. */
-static int write_cursor(struct env_txn *txn, uint32_t db, MDB_cursor **out_c)
+static int write_cursor(struct env_txn *txn, uint32_t table, MDB_cursor **out_c)
 {
-    must(db < txn->env->database_count);
-    if (txn->cursors[db] == NULL) {
-        int rc = mdb_cursor_open(txn->txn, txn->env->databases[db], &txn->cursors[db]);
+    must(table < txn->env->database_count);
+    if (txn->cursors[table] == NULL) {
+        int rc = mdb_cursor_open(txn->txn, txn->env->databases[table], &txn->cursors[table]);
         if (rc != 0) {
             return rc;
         }
     }
-    *out_c = txn->cursors[db];
+    *out_c = txn->cursors[table];
     return 0;
 }
 
-enum status env_get(struct env_txn *txn, uint32_t db, struct bytes key, struct bytes *out_value)
+enum status env_get(struct env_txn *txn, uint32_t table, struct bytes key, struct bytes *out_value)
 {
-    must(db < txn->env->database_count);
+    must(table < txn->env->database_count);
     at_work(txn->env);
     MDB_val k = to_val(key);
     MDB_val v;
     int rc;
     if (txn->writes) {
         MDB_cursor *c;
-        rc = write_cursor(txn, db, &c);
+        rc = write_cursor(txn, table, &c);
         rc = rc == 0 ? mdb_cursor_get(c, &k, &v, MDB_SET) : rc;
     } else {
-        rc = mdb_get(txn->txn, txn->env->databases[db], &k, &v);
+        rc = mdb_get(txn->txn, txn->env->databases[table], &k, &v);
     }
     if (rc != 0) {
         return translate(rc);
@@ -536,13 +536,13 @@ enum status env_get(struct env_txn *txn, uint32_t db, struct bytes key, struct b
     return OK;
 }
 
-enum status env_put(struct env_txn *txn, uint32_t db, struct bytes key, struct bytes value,
+enum status env_put(struct env_txn *txn, uint32_t table, struct bytes key, struct bytes value,
                     bool is_new)
 {
     must(txn->writes);
     at_work(txn->env);
     MDB_cursor *c;
-    int rc = write_cursor(txn, db, &c);
+    int rc = write_cursor(txn, table, &c);
     if (rc != 0) {
         return translate(rc);
     }
@@ -551,12 +551,12 @@ enum status env_put(struct env_txn *txn, uint32_t db, struct bytes key, struct b
     return translate(mdb_cursor_put(c, &k, &v, is_new ? MDB_NOOVERWRITE : 0));
 }
 
-enum status env_delete(struct env_txn *txn, uint32_t db, struct bytes key)
+enum status env_delete(struct env_txn *txn, uint32_t table, struct bytes key)
 {
     must(txn->writes);
     at_work(txn->env);
     MDB_cursor *c;
-    int rc = write_cursor(txn, db, &c);
+    int rc = write_cursor(txn, table, &c);
     if (rc != 0) {
         return translate(rc);
     }
@@ -566,15 +566,15 @@ enum status env_delete(struct env_txn *txn, uint32_t db, struct bytes key)
     return translate(rc == 0 ? mdb_cursor_del(c, 0) : rc);
 }
 
-enum status env_cursor_open(struct env_txn *txn, uint32_t db, struct env_cursor **out_c)
+enum status env_cursor_open(struct env_txn *txn, uint32_t table, struct env_cursor **out_c)
 {
-    must(db < txn->env->database_count);
+    must(table < txn->env->database_count);
     struct env_cursor *c = calloc(1, sizeof(*c));
     if (c == NULL) {
         return STATUS_NO_MEMORY;
     }
     c->env = txn->env;
-    int rc = mdb_cursor_open(txn->txn, txn->env->databases[db], &c->cursor);
+    int rc = mdb_cursor_open(txn->txn, txn->env->databases[table], &c->cursor);
     if (rc != 0) {
         free(c);
         return translate(rc);

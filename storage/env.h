@@ -16,8 +16,8 @@
  * whenever a write transaction runs. One directory may be open once a process. Write transactions
  * belong to one thread; read transactions and pins may be passed between threads.
  *
- * Failures: NO_SPACE (map or disk; the transaction is then dead, the environment is not), CORRUPT,
- * IO. */
+ * Each env_ function may fail with NO_SPACE (map or disk; the transaction is then dead, the
+ * environment is not), CORRUPT, IO, NO_MEMORY, BUSY, or another status of base/disk.h. */
 #ifndef MQ_STORAGE_ENV_H
 #define MQ_STORAGE_ENV_H
 
@@ -54,7 +54,7 @@ struct env_meta {
 };
 uint64_t env_meta_txnid(const struct env_meta *m);
 uint32_t env_meta_page_size(const struct env_meta *m);
-/* The size of a copy: (last page + 1) * page size. */
+/* The size of a snapshot: (last page + 1) * page size. */
 uint64_t env_meta_size(const struct env_meta *m);
 /* Magic, version, page size and last page make sense. */
 bool env_meta_plausible(const struct env_meta *m);
@@ -67,9 +67,9 @@ void env_meta_page(const struct env_meta *m, unsigned slot, uint8_t *page);
  * two meta pages. OK, CORRUPT, or a failure of the disk. Pages that this process wrote itself need
  * no check. */
 struct env_pages_visit {
-    /* NULL, or called for each pair whose page was found good. db: its place in `databases`.
+    /* NULL, or called for each pair whose page was found good. table: its index in `databases`.
      * Borrowed for the call. */
-    void (*pair)(void *arg, uint32_t db, struct bytes key, struct bytes value);
+    void (*pair)(void *arg, uint32_t table, struct bytes key, struct bytes value);
     enum status (*go_on)(void *arg); /* every few pages; anything but OK ends the check with it */
     const char *const *databases;
     uint32_t database_count;
@@ -84,7 +84,8 @@ struct env_pin;
 
 /* A new environment with its (empty) databases, committed but not synced. */
 enum status env_create(const struct env_options *o, struct env **out_env, struct error *e);
-/* Puts it back to exactly m and pins it; *out_pin is the caller's. */
+/* Puts it back to exactly m and pins it; *out_pin is the caller's. WRONG_FORMAT: m has another page
+ * size than this machine. */
 enum status env_open(const struct env_options *o, const struct env_meta *m, struct env **out_env,
                      struct env_pin **out_pin, struct error *e);
 /* NULL is ok. No transaction or pin may be left. */
@@ -104,14 +105,15 @@ enum status env_commit(struct env_txn *txn);
 /* NULL is ok. */
 void env_abort(struct env_txn *txn);
 
-/* Values are borrowed until the next write of the transaction. */
-enum status env_get(struct env_txn *txn, uint32_t db, struct bytes key, struct bytes *out_value);
-/* `is_new`: the caller knows that the key is absent. */
-enum status env_put(struct env_txn *txn, uint32_t db, struct bytes key, struct bytes value,
+/* Values are borrowed until the next write of the transaction. Get and delete return NOT_FOUND for
+ * an absent key. */
+enum status env_get(struct env_txn *txn, uint32_t table, struct bytes key, struct bytes *out_value);
+/* `is_new`: the caller knows that the key is absent. EXISTS if it is not. */
+enum status env_put(struct env_txn *txn, uint32_t table, struct bytes key, struct bytes value,
                     bool is_new);
-enum status env_delete(struct env_txn *txn, uint32_t db, struct bytes key);
+enum status env_delete(struct env_txn *txn, uint32_t table, struct bytes key);
 
-enum status env_cursor_open(struct env_txn *txn, uint32_t db, struct env_cursor **out_c);
+enum status env_cursor_open(struct env_txn *txn, uint32_t table, struct env_cursor **out_c);
 void env_cursor_close(struct env_cursor *c);
 /* First pair at or after key (empty key: the first of all). NOT_FOUND at the end. */
 enum status env_cursor_seek(struct env_cursor *c, struct bytes key, struct bytes *out_key,

@@ -25,15 +25,15 @@ struct env_place {
 
 _Thread_local struct env_place *env_place_at_work;
 
-static struct lock guard = {PTHREAD_MUTEX_INITIALIZER};
+static struct lock unused_lock = {PTHREAD_MUTEX_INITIALIZER};
 static struct env_place *unused;
 
 struct env_place *env_place_new(const char *directory)
 {
-    lock_take(&guard);
+    lock_take(&unused_lock);
     struct env_place *p = unused;
     unused = p != NULL ? p->next : NULL;
-    lock_give(&guard);
+    lock_give(&unused_lock);
     p = p != NULL ? p : calloc(1, sizeof(*p));
     if (p != NULL) {
         snprintf(p->directory, sizeof(p->directory), "%s", directory);
@@ -47,10 +47,10 @@ void env_place_free(struct env_place *p)
 {
     if (p != NULL) {
         p->mark[0] = '\0';
-        lock_take(&guard);
+        lock_take(&unused_lock);
         p->next = unused;
         unused = p;
-        lock_give(&guard);
+        lock_give(&unused_lock);
     }
 }
 
@@ -72,7 +72,7 @@ static void on_fault(int number)
     }
     if (p != NULL && p->mark[0] != '\0') {
         int failed = rename(p->lock, p->mark);
-        say("event=environment.fault message=MQ-STORE-FAULT directory=");
+        say("event=environment.fault message=MQ-DB-FAULT directory=");
         say(p->directory);
         say(failed == 0 ? " marked=1\n" : " marked=0\n");
         int fd = open(p->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -36,7 +36,7 @@ enum tree_kind { TREE_FREE, TREE_MAIN, TREE_ROWS };
 /* A database record, as it stands in the meta page and in the main tree. */
 struct tree {
     enum tree_kind kind;
-    uint32_t db; /* of rows: its place in the visitor's list */
+    uint32_t table; /* of rows: its index in the visitor's list */
     uint32_t depth;
     uint64_t root;
 };
@@ -265,18 +265,18 @@ static uint32_t database_of(const struct check *c, struct bytes name)
 static bool visit_pair(struct check *c, const struct tree *t, const struct node *n)
 {
     const struct env_pages_visit *v = c->visit;
-    if (v == NULL || v->pair == NULL || t->db >= v->database_count) {
+    if (v == NULL || v->pair == NULL || t->table >= v->database_count) {
         return true;
     }
     if ((n->flags & NODE_BIG) == 0) {
-        v->pair(v->arg, t->db, n->key, (struct bytes){n->at, n->size});
+        v->pair(v->arg, t->table, n->key, (struct bytes){n->at, n->size});
         return true;
     }
     uint8_t *value = malloc(n->size + 1);
     bool good =
         value != NULL ? read_at(c, n->child, PAGE_HEAD, value, n->size) : fail(c, STATUS_NO_MEMORY);
     if (good) {
-        v->pair(v->arg, t->db, n->key, (struct bytes){value, n->size});
+        v->pair(v->arg, t->table, n->key, (struct bytes){value, n->size});
     }
     free(value);
     return good;
@@ -292,7 +292,7 @@ static bool leaf_ok(struct check *c, const struct tree *t, const uint8_t *page)
                 return false;
             }
             struct tree rows = tree_of(TREE_ROWS, n.at);
-            rows.db = database_of(c, n.key);
+            rows.table = database_of(c, n.key);
             if (!tree_ok(c, &rows)) {
                 return false;
             }

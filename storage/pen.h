@@ -82,6 +82,7 @@ static inline struct eye eye_on(struct bytes b)
 {
     return (struct eye){b.data, b.size, false};
 }
+/* CORRUPT unless the bytes were read exactly to their end. */
 static inline enum status whole(const struct eye *e)
 {
     return e->bad || e->left != 0 ? STATUS_CORRUPT : OK;

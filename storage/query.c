@@ -1,6 +1,6 @@
 /* Answers queries: decodes one, begins a read transaction, calls its function, encodes the result.
  *
- * This file answers questions about users, dictionary, leases, digests and the founding;
+ * This file answers questions about users, dictionary, leases, digests and the layout;
  * query_mailbox.c and query_queue.c have the others. LMDB can't reuse pages while a reader is open,
  * so every answer is limited. Only `recompute` reads everything. */
 #include "storage/query.h"
@@ -199,15 +199,15 @@ static enum status query_users(struct query *q, const Mq__QueryUsers *c)
     return OK;
 }
 
-static enum status query_founding(struct query *q)
+static enum status query_layout(struct query *q)
 {
-    struct key k = {.data = "founding", .size = 8};
+    struct key k = {.data = "founding", .size = 8}; /* see apply_directory.c */
     struct bytes value;
     if (!query_get(q, TABLE_SYSTEM, &k, &value)) {
         return STATUS_NOT_FOUND;
     }
-    q->result.founding = mq__founding__unpack(&q->arena->allocator, value.size, value.data);
-    query_fail(q, q->result.founding == NULL ? STATUS_CORRUPT : OK);
+    q->result.layout = mq__layout__unpack(&q->arena->allocator, value.size, value.data);
+    query_fail(q, q->result.layout == NULL ? STATUS_CORRUPT : OK);
     return OK;
 }
 
@@ -219,47 +219,6 @@ static enum status query_settings(struct query *q)
     (void)query_get(q, TABLE_SYSTEM, &k, &value);
     q->result.settings = mq__settings__unpack(&q->arena->allocator, value.size, value.data);
     query_fail(q, q->result.settings == NULL ? STATUS_CORRUPT : OK);
-    return OK;
-}
-
-static enum status query_lease(struct query *q, const Mq__QueryLease *c)
-{
-    uint32_t owner = 0;
-    struct bytes value;
-    struct bytes store = apply_text(c->store);
-    struct lease_row row;
-    enum status s = query_owner(q, c->user, &owner);
-    if (s != OK) {
-        return s;
-    }
-    if (store.size == 0 || store.size > STORE_BYTES_MAX) {
-        return STATUS_INVALID;
-    }
-    struct key name = key_text('n', store);
-    if (!query_get(q, TABLE_STORE, &name, &value) || value.size != 4) {
-        return STATUS_NOT_FOUND;
-    }
-    struct key k = key_u32_u32(owner, get_le32(value.data));
-    if (!query_get(q, TABLE_LEASE, &k, &value)) {
-        return STATUS_NOT_FOUND;
-    }
-    query_fail(q, lease_row_decode(value, &row));
-    Mq__ResultLease *l = query_alloc(q, sizeof(*l));
-    Mq__Token *t = query_alloc(q, sizeof(*t));
-    if (q->failed != OK) {
-        return OK;
-    }
-    if (row.expires_ms <= q->system.time_ms) {
-        return STATUS_NOT_FOUND;
-    }
-    mq__result_lease__init(l);
-    mq__token__init(t);
-    t->epoch = row.token.epoch;
-    t->position = row.token.position;
-    l->token = t;
-    l->expires_ms = row.expires_ms;
-    l->holder = query_string(q, lease_holder_name(row.holder));
-    q->result.lease = l;
     return OK;
 }
 
@@ -400,14 +359,14 @@ static enum status query_digest(struct query *q, const Mq__QueryDigest *c)
     if (c->recompute) {
         struct digest sum;
         uint64_t pairs = 0;
-        enum status s = store_recompute(q->txn, &sum, &pairs);
+        enum status s = db_recompute(q->txn, &sum, &pairs);
         query_fail(q, s);
         if (s == OK) {
             q->result.digest2 = digest_data(q, sum);
             q->result.rows = pairs;
         }
     } else if (c->index != 0) {
-        enum status s = digest_ring_find(&q->store->ring, c->index, &index, &d);
+        enum status s = digest_ring_find(&q->db->ring, c->index, &index, &d);
         if (s != OK) {
             return s;
         }
@@ -440,10 +399,8 @@ static enum status dispatch(struct query *q, const Mq__Query *c)
             return query_cursors(q, c->cursors);
         case MQ__QUERY__BODY_DIGEST:
             return query_digest(q, c->digest);
-        case MQ__QUERY__BODY_FOUNDING:
-            return query_founding(q);
-        case MQ__QUERY__BODY_LEASE:
-            return query_lease(q, c->lease);
+        case MQ__QUERY__BODY_LAYOUT:
+            return query_layout(q);
         case MQ__QUERY__BODY_QUEUES:
             return query_queues(q, c->queues);
         case MQ__QUERY__BODY_QUEUE_ITEMS:
@@ -466,7 +423,7 @@ static void read_head(struct query *q)
 {
     struct key k = {.data = "counters", .size = 8};
     struct bytes value;
-    query_fail(q, store_read_position(q->txn, &q->position));
+    query_fail(q, db_read_position(q->txn, &q->position));
     if (q->failed == OK && query_get(q, TABLE_SYSTEM, &k, &value)) {
         query_fail(q, system_row_decode(value, &q->system));
     }
@@ -488,11 +445,11 @@ static enum status encode(struct query *q, struct buffer *out)
     return OK;
 }
 
-static enum status run(struct store *s, struct bytes query, bool is_short, const char *reader,
+static enum status run(struct db *s, struct bytes query, bool is_short, const char *reader,
                        struct buffer *out)
 {
     struct arena arena;
-    struct query q = {.store = s, .arena = &arena, .is_short = is_short, .reader = reader};
+    struct query q = {.db = s, .arena = &arena, .is_short = is_short, .reader = reader};
     if (query.size > QUERY_REQUEST_BYTES_MAX) {
         return STATUS_TOO_BIG;
     }
@@ -515,18 +472,18 @@ static enum status run(struct store *s, struct bytes query, bool is_short, const
     return status;
 }
 
-enum status query_run(struct store *s, struct bytes query, struct buffer *out)
+enum status query_run(struct db *s, struct bytes query, struct buffer *out)
 {
     return run(s, query, false, NULL, out);
 }
 
-enum status query_run_short(struct store *s, struct bytes query, const char *reader,
+enum status query_run_short(struct db *s, struct bytes query, const char *reader,
                             struct buffer *out)
 {
     return run(s, query, true, reader, out);
 }
 
-uint64_t query_committed_index(const struct store *s)
+uint64_t query_committed_index(const struct db *s)
 {
     return atomic_load(&s->committed_index);
 }

@@ -9,7 +9,7 @@
  * OK comes with an encoded mq.QueryResult, which has index, term and time of the transaction. The
  * refusals are MALFORMED, INVALID, NOT_FOUND, MOVED (this shard does not have the user) and RESYNC
  * (the changes asked for are below the horizon). The result of a refusal, if any, has index and
- * horizon. */
+ * horizon. Failures are TOO_BIG, NO_MEMORY, CORRUPT, and those of env.h. */
 #ifndef MQ_STORAGE_QUERY_H
 #define MQ_STORAGE_QUERY_H
 
@@ -20,16 +20,16 @@
 #define QUERY_BYTES_MAX         (512u * 1024u)
 #define QUERY_REQUEST_BYTES_MAX (64u * 1024u)
 
-struct store;
+struct db;
 
 /* `query` is an encoded mq.Query. The result is appended to `out`. */
-enum status query_run(struct store *s, struct bytes query, struct buffer *out);
+enum status query_run(struct db *s, struct bytes query, struct buffer *out);
 /* The same, for threads on which other reads wait. A digest that would read every pair is refused
  * at once with TOO_BIG; scrub.h does that work. reader: NULL, or the store whose host asks: it
  * sees only mailboxes that this store has reported, and those of users who are copied there. */
-enum status query_run_short(struct store *s, struct bytes query, const char *reader,
+enum status query_run_short(struct db *s, struct bytes query, const char *reader,
                             struct buffer *out);
 /* The last committed index, for readers that wait. Any thread. */
-uint64_t query_committed_index(const struct store *s);
+uint64_t query_committed_index(const struct db *s);
 
 #endif

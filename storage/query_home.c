@@ -19,8 +19,8 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->next = query_store_name(q, row->next);
         h->generation = row->generation;
         h->since_ms = row->since_ms;
-        h->mend = row->mend;
-        h->mend_ms = row->mend_ms;
+        h->repair = row->repair;
+        h->repair_ms = row->repair_ms;
         h->arrived = row->arrived;
     }
     return h;

@@ -13,7 +13,7 @@
 
 #include "storage/query_state.h"
 #include "storage/record_queue.h"
-#include "storage/apply_share.h"
+#include "storage/apply_allowance.h"
 
 #define LOSS_ROWS_MAX   16384u
 #define LOSS_AFTER_HEAD (1u + MAILBOX_GUID_BYTES + 4u)
@@ -66,15 +66,15 @@ bool query_store_state(struct query *q, uint32_t number, struct store_row *out_r
     return q->failed == OK;
 }
 
-/* The certificate with the largest share of a table. */
-static struct share_row greatest(struct query *q, enum share_table t)
+/* The certificate that uses the most of a table. */
+static struct allowance_row greatest(struct query *q, enum allowance_table t)
 {
     struct env_cursor *rows;
     struct bytes key;
     struct bytes value;
-    struct share_row most = {0};
-    struct key from = key_share((uint8_t)t, 0, 0);
-    enum status s = env_cursor_open(q->txn, TABLE_SHARE, &rows);
+    struct allowance_row most = {0};
+    struct key from = key_allowance((uint8_t)t, 0, 0);
+    enum status s = env_cursor_open(q->txn, TABLE_ALLOWANCE, &rows);
     if (s != OK) {
         query_fail(q, s);
         return most;
@@ -82,8 +82,8 @@ static struct share_row greatest(struct query *q, enum share_table t)
     s = env_cursor_seek(rows, key_bytes(&from), &key, &value);
     for (; s == OK && q->failed == OK && key.size == from.size && key.data[0] == from.data[0];
          s = env_cursor_next(rows, &key, &value)) {
-        struct share_row row = {0};
-        query_fail(q, share_row_decode(value, &row));
+        struct allowance_row row = {0};
+        query_fail(q, allowance_row_decode(value, &row));
         most = row.used > most.used ? row : most;
     }
     env_cursor_close(rows);
@@ -93,22 +93,22 @@ static struct share_row greatest(struct query *q, enum share_table t)
 
 static void find_full_table(struct query *q)
 {
-    static const uint64_t max[SHARE_TABLES] = {[SHARE_STORES] = STORES_MAX,
-                                               [SHARE_SESSIONS] = SESSIONS_MAX,
-                                               [SHARE_DICT] = DICT_BYTES_MAX,
-                                               [SHARE_ITEMS] = ITEMS_MAX};
-    const uint64_t used[SHARE_TABLES] = {[SHARE_STORES] = q->system.stores,
-                                         [SHARE_SESSIONS] = q->system.sessions,
-                                         [SHARE_DICT] = q->system.dict_bytes,
-                                         [SHARE_ITEMS] = q->system.items};
-    for (unsigned t = SHARE_STORES; t < SHARE_TABLES; t++) {
+    static const uint64_t max[ALLOWANCE_TABLES] = {[ALLOWANCE_STORES] = STORES_MAX,
+                                                   [ALLOWANCE_SESSIONS] = SESSIONS_MAX,
+                                                   [ALLOWANCE_DICT] = DICT_BYTES_MAX,
+                                                   [ALLOWANCE_ITEMS] = ITEMS_MAX};
+    const uint64_t used[ALLOWANCE_TABLES] = {[ALLOWANCE_STORES] = q->system.stores,
+                                             [ALLOWANCE_SESSIONS] = q->system.sessions,
+                                             [ALLOWANCE_DICT] = q->system.dict_bytes,
+                                             [ALLOWANCE_ITEMS] = q->system.items};
+    for (unsigned t = ALLOWANCE_STORES; t < ALLOWANCE_TABLES; t++) {
         Mq__FullTable *full = q->result.full_table;
         if (used[t] < max[t] / 2 ||
             (full != NULL && used[t] / (max[t] / 1000) <= full->used / (full->max / 1000))) {
-            continue; /* nobody can have all of its share yet, or another one is fuller */
+            continue; /* no allowance can be used up yet, or another one is fuller */
         }
-        struct share_row most = greatest(q, (enum share_table)t);
-        if (share_allows(most.used, used[t], max[t], max[t] / 100)) {
+        struct allowance_row most = greatest(q, (enum allowance_table)t);
+        if (allowance_allows(most.used, used[t], max[t], max[t] / 100)) {
             continue;
         }
         full = query_alloc(q, sizeof(*full));

@@ -5,19 +5,19 @@
 #include "proto/api.pb-c.h"
 #include "storage/arena.h"
 #include "storage/query.h"
-#include "storage/store_state.h"
+#include "storage/db_state.h"
 
 #define OWNERS_SCAN_MAX 16384u /* users and mailboxes that one page looks at */
 
 struct query {
-    struct store *store;
+    struct db *db;
     struct env_txn *txn;
     struct arena *arena;
     bool is_short;      /* nothing that reads every pair */
     const char *reader; /* the store whose host asks; NULL: no host, who sees everything */
     uint32_t reader_store;
     bool reader_copies; /* the user at hand is copied there */
-    struct store_position position;
+    struct db_position position;
     struct system_row system;
     size_t bytes;       /* about, of the rows so far */
     enum status failed; /* of the environment: sticky */
@@ -40,7 +40,7 @@ void query_find_reader(struct query *q);
 /* Is this user copied to the store q->reader? */
 void query_know_user(struct query *q, const struct owner_row *owner);
 /* The row of a user; its site is borrowed from the transaction. MOVED: the shard does not have the
- * user. */
+ * user. Also INVALID or CORRUPT. */
 enum status query_owner_row(struct query *q, const char *user, struct owner_row *out_row);
 /* The number of a user; 0, with MOVED, when the shard does not have the user. */
 enum status query_owner(struct query *q, const char *user, uint32_t *out_owner);
@@ -57,6 +57,7 @@ bool query_store_state(struct query *q, uint32_t number, struct store_row *out_r
 
 /* NULL: neither a home nor a next one. */
 Mq__Home *query_make_home(struct query *q, const struct home *row);
+/* These refuse with INVALID, MOVED, NOT_FOUND or RESYNC, and fail as query.h says. */
 enum status query_homes(struct query *q, const Mq__QueryHomes *c);
 enum status query_mailboxes(struct query *q, const Mq__QueryMailboxes *c);
 enum status query_mailbox(struct query *q, const Mq__QueryMailbox *c);

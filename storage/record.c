@@ -9,13 +9,15 @@
 #include "base/must.h"
 #include "storage/pen.h"
 
+/* These names are written into the db. "share", the table of allowances, keeps its older word, so
+ * that the recorded log still gives its digests (test_recorded.c). */
 const char *const table_names[TABLE_COUNT] = {
     [TABLE_POSITION] = "position", [TABLE_SYSTEM] = "system",   [TABLE_USER] = "user",
     [TABLE_OWNER] = "owner",       [TABLE_STORE] = "store",     [TABLE_LEASE] = "lease",
     [TABLE_MAILBOX] = "mailbox",   [TABLE_MESSAGE] = "message", [TABLE_TOMBSTONE] = "tombstone",
     [TABLE_DICT] = "dict",         [TABLE_SESSION] = "session", [TABLE_ANSWER] = "answer",
     [TABLE_EXPIRY] = "expiry",     [TABLE_JOB] = "job",         [TABLE_QUEUE] = "queue",
-    [TABLE_ITEM] = "item",         [TABLE_CLOSED] = "closed",   [TABLE_SHARE] = "share",
+    [TABLE_ITEM] = "item",         [TABLE_CLOSED] = "closed",   [TABLE_ALLOWANCE] = "share",
 };
 
 /* ---- keys ---- */
@@ -105,7 +107,7 @@ struct key key_store_free(uint32_t number)
     return k;
 }
 
-struct key key_share(uint8_t table, uint32_t owner, uint64_t taker)
+struct key key_allowance(uint8_t table, uint32_t owner, uint64_t taker)
 {
     struct key k = {.data = {table}, .size = 13};
     put_be32(k.data + 1, owner);
@@ -254,9 +256,9 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     w64(&p, r->home.since_ms);
     w8(&p, (uint8_t)r->site.size);
     wbytes(&p, r->site.data, r->site.size);
-    if (r->home.mend != 0 || r->moves_to != 0 || r->home.arrived) {
-        w64(&p, r->home.mend_ms);
-        w8(&p, r->home.mend);
+    if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived) {
+        w64(&p, r->home.repair_ms);
+        w8(&p, r->home.repair);
         w32(&p, r->moves_to);
         w8(&p, r->home.arrived);
     }
@@ -277,9 +279,9 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.generation = r64(&e);
     out_r->home.since_ms = r64(&e);
     out_r->site = rbytes(&e, r8(&e));
-    out_r->home.mend_ms = e.left > 0 ? r64(&e) : 0;
+    out_r->home.repair_ms = e.left > 0 ? r64(&e) : 0;
     bool more = e.left > 0;
-    out_r->home.mend = more ? r8(&e) : 0;
+    out_r->home.repair = more ? r8(&e) : 0;
     out_r->moves_to = more ? r32(&e) : 0;
     out_r->home.arrived = more && r8(&e) != 0;
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
@@ -435,7 +437,7 @@ enum status dict_row_decode(struct bytes b, struct dict_row *out_r)
     return whole(&e);
 }
 
-size_t share_row_encode(const struct share_row *r, uint8_t *out)
+size_t allowance_row_encode(const struct allowance_row *r, uint8_t *out)
 {
     struct pen p = {out};
     w64(&p, r->used);
@@ -444,7 +446,7 @@ size_t share_row_encode(const struct share_row *r, uint8_t *out)
     return (size_t)(p.at - out);
 }
 
-enum status share_row_decode(struct bytes b, struct share_row *out_r)
+enum status allowance_row_decode(struct bytes b, struct allowance_row *out_r)
 {
     struct eye e = eye_on(b);
     out_r->used = r64(&e);
@@ -618,7 +620,7 @@ size_t mailbox_row_encode(const struct mailbox_row *r, uint8_t *out)
     }
     w16(&p, r->name_size);
     wbytes(&p, r->name, r->name_size);
-    if (r->held_ms != 0) {
+    if (r->held_ms != 0 || r->held_messages != 0) {
         w64(&p, r->held_ms);
         w32(&p, r->held_store);
         w64(&p, r->held_messages);
@@ -723,7 +725,7 @@ size_t store_row_encode(const struct store_row *r, uint8_t *out)
     w64(&p, r->moves);
     w8(&p, r->site_size);
     wbytes(&p, r->site, r->site_size);
-    if (r->held_mailboxes != 0) {
+    if (r->held_mailboxes != 0 || r->held_messages != 0) {
         w64(&p, r->held_mailboxes);
         w64(&p, r->held_messages);
     }

@@ -4,7 +4,7 @@
  * Each table states how many rows it may have, and what removes them:
  *
  *   position    1 row, not replicated: index, term and digest of the last commit
- *   system      2 rows: the counters of the shard, and the founding (directory)
+ *   system      2 rows: the counters of the shard, and the layout (directory)
  *   user        directory: one for each user; removed by `user remove`, and when the user has left
  *   owner       one for each user of this shard; removed in the same way (storage/apply_user_end.c)
  *   store       four for each store (name -> number, number -> name, number -> state and sums,
@@ -33,7 +33,7 @@
  *               one replaces the oldest) and QUEUE_CLOSED_TTL_MS old; removed by tick
  *   closed      one for each closed item, in the order of closing; removed with the item, or when
  *               it turns up again
- *   share       one for each (table, certificate) with something there (storage/apply_share.h);
+ *   share       one allowance for each (table, certificate) with rows there (apply_allowance.h);
  *               removed with the last of it
  *
  * A generation is one UIDVALIDITY of one mailbox. It has its own number, so that a new one can be
@@ -68,7 +68,7 @@ enum table {
     TABLE_QUEUE,
     TABLE_ITEM,
     TABLE_CLOSED,
-    TABLE_SHARE,
+    TABLE_ALLOWANCE,
     TABLE_COUNT
 };
 extern const char *const table_names[TABLE_COUNT];
@@ -127,7 +127,7 @@ struct key key_store_number(uint32_t number);
 struct key key_store_state(uint32_t number); /* 0: the sums of the shard */
 struct key key_store_copy(uint32_t number);  /* the store that its users are copied to */
 struct key key_store_free(uint32_t number);  /* of a store that was forgotten */
-struct key key_share(uint8_t table, uint32_t owner, uint64_t taker);
+struct key key_allowance(uint8_t table, uint32_t owner, uint64_t taker);
 struct key key_mailbox(uint32_t owner, const uint8_t guid[MAILBOX_GUID_BYTES]);
 /* owner 0: shared. A key over KEY_BYTES_MAX is cut, and ends with the hash of the whole key. */
 struct key key_dict(uint32_t owner, struct bytes space, struct bytes key);
@@ -174,9 +174,9 @@ struct home {
     uint32_t next;       /* the store that becomes the home when its feed is ready; 0: none */
     uint64_t generation; /* the first home has 1; that of the next home will be one higher */
     uint64_t since_ms;
-    uint8_t mend;     /* enum mend of proto/states.h */
-    uint64_t mend_ms; /* when it was ordered */
-    bool arrived;     /* it was the home in the shard that the user had before */
+    uint8_t repair;     /* enum repair of proto/states.h */
+    uint64_t repair_ms; /* when it was ordered */
+    bool arrived;       /* it was the home in the shard that the user had before */
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -205,7 +205,7 @@ enum store_stage {
 struct store_row {
     uint32_t number;
     enum store_stage stage;
-    uint64_t taker; /* who named it first (storage/apply_share.h) */
+    uint64_t taker; /* who named it first (storage/apply_allowance.h) */
     /* The lowest number of a store at the same site; its own number when the site is unknown. */
     uint32_t place;
     uint64_t complete_ms; /* all it held then is reported; 0: never told */
@@ -285,7 +285,7 @@ struct mailbox_row {
     uint8_t cursor_count;
     uint16_t clearing; /* slots whose marks a job still clears: their stores lost the mailbox */
     uint16_t name_size;
-    uint64_t taker;      /* who reported it first (storage/apply_share.h) */
+    uint64_t taker;      /* who reported it first (storage/apply_allowance.h) */
     uint64_t pending_ms; /* time of its last page */
     /* Held deletions (storage/apply_held.c): since when, by which store, how many messages. */
     uint64_t held_ms; /* 0: none */
@@ -334,13 +334,13 @@ struct dict_row {
     struct bytes key;    /* whole, only when the key is hashed */
     struct bytes value;
 };
-struct share_row {
+struct allowance_row {
     uint64_t used;
     uint8_t kind; /* of the certificate */
     uint8_t name_size;
     char name[NAME_MAX_BYTES];
 };
-#define SHARE_ROW_BYTES_MAX (9u + NAME_MAX_BYTES)
+#define ALLOWANCE_ROW_BYTES_MAX (9u + NAME_MAX_BYTES)
 enum job_kind {
     JOB_DROP_GENERATION = 1,
     JOB_CLEAR_SLOT = 2,
@@ -364,7 +364,7 @@ struct job_row {
 };
 #define JOB_ROW_BYTES_MAX (40u + USER_BYTES_MAX)
 
-/* ROW_BYTES_MAX is enough for every row but dict (head + key + value) and founding. */
+/* ROW_BYTES_MAX is enough for every row but dict (head + key + value) and layout. */
 #define ROW_BYTES_MAX       20480u
 #define DICT_ROW_HEAD_BYTES 18u
 #define DICT_ROW_BYTES_MAX  (DICT_ROW_HEAD_BYTES + DICT_KEY_BYTES_MAX + DICT_VALUE_BYTES_MAX)
@@ -392,13 +392,13 @@ size_t answer_row_encode(const struct answer_row *r, uint8_t *out);
 enum status answer_row_decode(struct bytes b, struct answer_row *out_r);
 size_t dict_row_encode(const struct dict_row *r, uint8_t *out);
 enum status dict_row_decode(struct bytes b, struct dict_row *out_r);
-size_t share_row_encode(const struct share_row *r, uint8_t *out);
-enum status share_row_decode(struct bytes b, struct share_row *out_r);
+size_t allowance_row_encode(const struct allowance_row *r, uint8_t *out);
+enum status allowance_row_decode(struct bytes b, struct allowance_row *out_r);
 size_t job_row_encode(const struct job_row *r, uint8_t *out);
 enum status job_row_decode(struct bytes b, struct job_row *out_r);
 
 size_t store_row_encode(const struct store_row *r, uint8_t *out);
-/* number comes from the key. */
+/* number comes from the key. Fails with CORRUPT. */
 enum status store_row_decode(uint32_t number, struct bytes b, struct store_row *out_r);
 
 /* Does the store of this cursor still have the mailbox? */

@@ -39,7 +39,7 @@ struct queue_row {
     uint64_t reported_ms; /* replicated time of the last report or outcome */
     uint64_t swept_ms;    /* replicated time of the end of the last complete sweep */
     uint64_t next_close;
-    uint64_t taker; /* who reported it first (storage/apply_share.h) */
+    uint64_t taker; /* who reported it first (storage/apply_allowance.h) */
     uint64_t bytes;
     uint32_t states[QUEUE_STATES]; /* of the open ones */
     struct bytes site;             /* where its host stands; empty: not told */
@@ -86,6 +86,7 @@ struct key key_closed(uint32_t owner, uint32_t store, uint64_t number);
  * it is no such key. */
 enum status key_item_read(struct bytes key, struct bytes *out_id, uint64_t *out_arrival);
 
+/* decode returns CORRUPT when the bytes are no such row. */
 size_t queue_row_encode(const struct queue_row *r, uint8_t *out);
 enum status queue_row_decode(struct bytes b, struct queue_row *out_r);
 size_t item_row_encode(const struct item_row *r, uint8_t *out);

@@ -388,6 +388,7 @@ void rows_store_delete(struct rows *r, struct store_row *s)
     rows_delete(r, TABLE_STORE, &copy);
     rows_put(r, TABLE_STORE, &freed, (struct bytes){NULL, 0});
     r->places[s->number] = 0;
+    memset(r->leases, 0, sizeof(r->leases)); /* a queue of the same name may still have one */
     rows_store_touch(r, s);
     ((struct cached *)(void *)((char *)s - offsetof(struct cached, row)))->gone = true;
 }

@@ -72,7 +72,7 @@ struct rows {
     uint8_t scratch[DICT_ROW_BYTES_MAX]; /* encoding */
 };
 
-/* Empties the cache, after a transaction was dropped or before the store opens. */
+/* Empties the cache, after a transaction was dropped or before the db opens. */
 void rows_reset(struct rows *r, struct digest digest);
 /* A transaction begins. */
 void rows_begin(struct rows *r, struct env_txn *txn);

@@ -4,13 +4,13 @@
 #include <stdio.h>
 
 #include "proto/api.pb-c.h"
-#include "storage/copy.h"
+#include "storage/snapshot.h"
 #include "storage/env_fault.h"
-#include "storage/store_state.h"
+#include "storage/db_state.h"
 
 struct sum {
     const struct scrub_owner *owner;
-    struct copy *copy; /* NULL: before the store is open */
+    struct snapshot *snapshot; /* NULL: before the db is open */
     struct digest digest;
     uint64_t pairs;
 };
@@ -27,7 +27,7 @@ static void on_pair(void *arg, uint32_t table, struct bytes key, struct bytes va
 static enum status on_go_on(void *arg)
 {
     struct sum *sum = arg;
-    if (sum->copy != NULL && copy_canceled(sum->copy)) {
+    if (sum->snapshot != NULL && snapshot_canceled(sum->snapshot)) {
         return STATUS_CANCELED;
     }
     return sum->owner->go_on(sum->owner->arg);
@@ -54,10 +54,10 @@ static bool exists(struct disk *disk, const char *path)
     return true;
 }
 
-enum status scrub_before_open(const struct store_options *o, bool look,
+enum status scrub_before_open(const struct db_options *o, bool look,
                               const struct scrub_owner *owner, struct error *e)
 {
-    char data[STORE_PATH_MAX + 32], mark[STORE_PATH_MAX + 32];
+    char data[DB_PATH_MAX + 32], mark[DB_PATH_MAX + 32];
     struct checkpoint_descriptor d;
     struct disk_file *f;
     struct sum sum = {.owner = owner};
@@ -112,21 +112,21 @@ static enum status encode(const struct checkpoint_descriptor *d, const struct su
     return s;
 }
 
-enum status scrub_run(struct store *s, const struct scrub_owner *owner, struct buffer *out,
+enum status scrub_run(struct db *s, const struct scrub_owner *owner, struct buffer *out,
                       bool *out_whole)
 {
-    struct copy *copy;
+    struct snapshot *snapshot;
     struct checkpoint_descriptor d;
     struct sum sum = {.owner = owner};
     struct env_pages_visit visit = visit_of(&sum, true);
     *out_whole = false;
-    enum status status = copy_open(s, 0, &copy, &d);
+    enum status status = snapshot_open(s, 0, &snapshot, &d);
     if (status != OK) {
         return status;
     }
-    sum.copy = copy;
-    status = copy_check(copy, &visit);
-    copy_close(copy);
+    sum.snapshot = snapshot;
+    status = snapshot_check(snapshot, &visit);
+    snapshot_close(snapshot);
     if (status == OK) {
         *out_whole = digest_equal(sum.digest, d.digest);
         status = encode(&d, &sum, out);

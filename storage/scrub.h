@@ -1,4 +1,4 @@
-/* Checks all pages of a store without LMDB. It reads them with pread, on any thread, and any
+/* Checks all pages of a db without LMDB. It reads them with pread, on any thread, and any
  * content ends with a status.
  *
  * scrub_before_open() runs once in the life of a process, before LMDB maps the file. Usually it
@@ -6,16 +6,16 @@
  * this environment (env_fault.h), if the file is shorter than its checkpoint, or if the caller
  * wants it.
  *
- * scrub_run() checks the newest durable checkpoint, pinned as for a copy: its structure, and the
- * digest of all pairs. Apply and readers go on meanwhile. If the pin holds back too many pages, it
- * is taken away, and the answer is CANCELED. */
+ * scrub_run() checks the newest durable checkpoint, pinned as for a snapshot: its structure, and
+ * the digest of all pairs. Apply and readers go on meanwhile. If the pin holds back too many pages,
+ * it is taken away, and the answer is CANCELED. */
 #ifndef MQ_STORAGE_SCRUB_H
 #define MQ_STORAGE_SCRUB_H
 
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/status.h"
-#include "storage/store.h"
+#include "storage/db.h"
 
 /* go_on() is called every few pages. Any status but OK ends the scrub with that status. */
 struct scrub_owner {
@@ -24,14 +24,14 @@ struct scrub_owner {
 };
 
 /* look: read all pages in any case. CORRUPT: LMDB must not read this file. Anything that can't be
- * judged here is left to store_open(). */
-enum status scrub_before_open(const struct store_options *o, bool look,
+ * judged here is left to db_open(). */
+enum status scrub_before_open(const struct db_options *o, bool look,
                               const struct scrub_owner *owner, struct error *e);
 
 /* Appends an encoded mq.QueryResult to out, as the answer to a QueryDigest with `recompute`.
  * CORRUPT: the pages are damaged. *out_whole: the pages are good, and their pairs have the right
- * digest. */
-enum status scrub_run(struct store *s, const struct scrub_owner *owner, struct buffer *out,
+ * digest. Also CANCELED, NOT_FOUND, NO_MEMORY, or a failure of the disk. */
+enum status scrub_run(struct db *s, const struct scrub_owner *owner, struct buffer *out,
                       bool *out_whole);
 
 #endif

@@ -21,10 +21,10 @@ set -euo pipefail
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 
 # "a|b": any of them will do, the first is installed.
-BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-compiler libuv1-dev liblz4-1
-       liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev)
-TEST=('clang|clang-19|clang-14' 'clang-format|clang-format-19|clang-format-14' strace jq openssl procps
-      iproute2 e2fsprogs systemd groff-base mmdebstrap perl)
+BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-compiler libuv1-dev
+       liblz4-1 liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev)
+TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs systemd groff-base zsh
+      mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8)
 PACKAGE=(build-essential debhelper po-debconf)
 DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd postfix jq openssl procps)
 
@@ -103,7 +103,8 @@ APT=(-y -qq --no-remove --no-install-recommends -o DPkg::Lock::Timeout=300 -o Ac
 explain_conflict() {
     die 3 "$1" \
         "This script removes nothing, so it stops before changing anything." \
-        "What to do: use a machine or a container without that mail server (docker/base-image.sh makes one)," \
+        "What to do: use a machine or a container without that mail server" \
+        "(docker/base-image.sh makes one)," \
         "or, if no mail depends on it, remove it yourself and run this again." \
         "To build only (no mail server needed): tools/install-deps.sh build"
 }
@@ -113,11 +114,13 @@ refuse_other_mail_server() {
     local wanted=" $* " holder
     if [[ $wanted == *' postfix '* ]]; then
         holder=$(holders_of mail-transport-agent '^postfix')
-        [[ -z $holder ]] || explain_conflict "$holder is installed as the mail server; postfix would replace it."
+        [[ -z $holder ]] ||
+            explain_conflict "$holder is installed as the mail server; postfix would replace it."
     fi
     if [[ $wanted == *' dovecot-'* ]]; then
         holder=$(holders_of imap-server '^dovecot-')
-        [[ -z $holder ]] || explain_conflict "$holder is installed as the IMAP server; dovecot would stand beside it."
+        [[ -z $holder ]] ||
+            explain_conflict "$holder is installed as the IMAP server; dovecot would be a second."
     fi
 }
 
@@ -126,13 +129,17 @@ holders_of() {
         awk -F'\t' -v what="$1" -v ours="$2" '
             $1 == "installed" && $2 !~ ours {
                 n = split($3, provided, /, */)
-                for (i = 1; i <= n; i++) { sub(/ .*/, "", provided[i]); if (provided[i] == what) { print $2; next } }
+                for (i = 1; i <= n; i++) {
+                    sub(/ .*/, "", provided[i])
+                    if (provided[i] == what) { print $2; next }
+                }
             }' | paste -sd' '
 }
 
 refuse_removal() {
     local gone
-    gone=$(apt-get -s install --no-install-recommends "$@" 2>/dev/null | awk '$1 == "Remv" {print $2}' | paste -sd' ') ||
+    gone=$(apt-get -s install --no-install-recommends "$@" 2>/dev/null |
+        awk '$1 == "Remv" {print $2}' | paste -sd' ') ||
         return 0 # the installation itself says better what is wrong
     [[ -z $gone ]] || explain_conflict "installing $* would remove: $gone."
 }
@@ -152,9 +159,13 @@ backports_sources() {
             {
                 options = ""; line = $0
                 sub(/^[ \t]*deb[ \t]+/, "", line)
-                if (line ~ /^\[/) { options = line; sub(/\].*/, "] ", options); sub(/^\[[^]]*\][ \t]*/, "", line) }
+                if (line ~ /^\[/) {
+                    options = line; sub(/\].*/, "] ", options)
+                    sub(/^\[[^]]*\][ \t]*/, "", line)
+                }
                 n = split(line, word, /[ \t]+/)
-                if (word[1] ~ /^cdrom:/ || (word[2] != codename && word[2] !~ /^(old)?stable$/)) next
+                if (word[1] ~ /^cdrom:/) next
+                if (word[2] != codename && word[2] !~ /^(old)?stable$/) next
                 for (i = 3; i <= n; i++) if (word[i] == "main") {
                     name = sprintf("%s/%03d.list", out, base + ++count)
                     printf "deb %s%s %s-backports main\n", options, word[1], codename >name
@@ -173,11 +184,13 @@ backports_sources() {
                 return 0
             }
             function stanza(    name) {
-                if (has(value["types"], "deb") && tolower(value["enabled"]) !~ /^ *(no|false|0|off|disable)/ &&
+                if (has(value["types"], "deb") &&
+                    tolower(value["enabled"]) !~ /^ *(no|false|0|off|disable)/ &&
                     has(value["components"], "main") && (has(value["suites"], codename) ||
                     has(value["suites"], "stable") || has(value["suites"], "oldstable"))) {
                     name = sprintf("%s/%03d.sources", out, base + ++count)
-                    printf "Types: deb\nSuites: %s-backports\nComponents: main\n%s", codename, kept >name
+                    printf "Types: deb\nSuites: %s-backports\n", codename >name
+                    printf "Components: main\n%s", kept >name
                     close(name)
                 }
                 kept = ""; field = ""; delete value
@@ -205,7 +218,8 @@ install_raft() {
     else
         install_raft_from_backports "${candidate:-none}"
     fi
-    have_raft || die 1 "libraft is $(pkg-config --modversion raft 2>&1 | tail -1), and Mailquorum needs 0.22.x." \
+    have_raft || die 1 \
+        "libraft is $(pkg-config --modversion raft 2>&1 | tail -1), and Mailquorum needs 0.22.x." \
         "If a newer one is installed, build in a container: docker/base-image.sh makes one."
 }
 
@@ -217,24 +231,32 @@ install_raft_from_backports() {
     mkdir -p "$TMP/candidates" "$TMP/sources" "$TMP/lists/partial"
     backports_sources "$codename" "$TMP/candidates"
     isolated=(-o Dir::Etc::sourcelist=/dev/null -o Dir::Etc::sourceparts="$TMP/sources"
-              -o Dir::State::lists="$TMP/lists" -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=)
+              -o Dir::State::lists="$TMP/lists"
+              -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=)
     for part in "$TMP"/candidates/*; do
-        [[ -f $part ]] || die 1 "no line for the suite $codename, component main, in /etc/apt: which mirror has" \
-            "$codename-backports is unknown. Add Debian's main archive to /etc/apt and run this again."
+        [[ -f $part ]] ||
+            die 1 "/etc/apt has no line for the suite $codename, component main." \
+                "So the mirror of $codename-backports is unknown." \
+                "Add Debian's main archive to /etc/apt and run this again."
         rm -f "$TMP"/sources/*
         cp "$part" "$TMP/sources/"
-        apt-get "${isolated[@]}" -qq -o Acquire::Retries=3 --error-on=any update >"$TMP/log" 2>&1 || continue
+        apt-get "${isolated[@]}" -qq -o Acquire::Retries=3 --error-on=any update >"$TMP/log" 2>&1 ||
+            continue
         others=$(apt-get "${isolated[@]}" -s --no-install-recommends install \
-                 "libraft-dev/$codename-backports" 2>"$TMP/log" | awk '$1 == "Inst" || $1 == "Remv" {print $2}') || continue
+                 "libraft-dev/$codename-backports" 2>"$TMP/log" |
+                 awk '$1 == "Inst" || $1 == "Remv" {print $2}') || continue
         others=$(grep -vxE 'libraft-dev|libraft0' <<<"$others" | paste -sd' ') || true
-        [[ -z $others ]] || die 1 "libraft-dev of $codename-backports would bring $others along; nothing else may" \
-            "come from there, so nothing was installed."
-        run "installing libraft-dev" apt-get "${isolated[@]}" "${APT[@]}" install "libraft-dev/$codename-backports"
+        [[ -z $others ]] ||
+            die 1 "libraft-dev of $codename-backports would bring $others along;" \
+                "nothing else may come from there, so nothing was installed."
+        run "installing libraft-dev" apt-get "${isolated[@]}" "${APT[@]}" install \
+            "libraft-dev/$codename-backports"
         return
     done
     tail -n 20 "$TMP/log" >&2
     die 1 "the mirror of this machine has no usable $codename-backports (above is what apt said)." \
-        "What to do: use a mirror that carries it, or put a libraft 0.22 of your own where pkg-config finds it."
+        "What to do: use a mirror that carries it," \
+        "or put a libraft 0.22 of your own where pkg-config finds it."
 }
 
 # ---- what we brought does not start at the next boot either --------------------------------------
@@ -261,7 +283,9 @@ install_packages() {
         debconf-set-selections <<<'postfix postfix/main_mailer_type select No configuration'
     fi
     run "installing $*" apt-get "${APT[@]}" install "$@"
-    if [[ -z $before_dovecot ]] && is_installed dovecot-core; then switch_off dovecot.service dovecot.socket; fi
+    if [[ -z $before_dovecot ]] && is_installed dovecot-core; then
+        switch_off dovecot.service dovecot.socket
+    fi
     if [[ -z $before_postfix ]] && is_installed postfix; then switch_off postfix.service; fi
 }
 
@@ -272,11 +296,13 @@ main() {
         test) list=("${BUILD[@]}" "${TEST[@]}") ;;
         demo) list=("${BUILD[@]}" "${DEMO[@]}") ;;
         package) list=("${BUILD[@]}" "${PACKAGE[@]}") ;;
-        all) list=("${BUILD[@]}" "${TEST[@]}" "${DEMO[@]}" dovecot-sieve) ;;
-        *) die 2 "unknown argument '$what'. Usage: tools/install-deps.sh [build|test|demo|package|all]" ;;
+        all) list=("${BUILD[@]}" "${TEST[@]}" "${DEMO[@]}" dovecot-sieve dovecot-pop3d) ;;
+        *) die 2 "unknown argument '$what'." \
+            "Usage: tools/install-deps.sh [build|test|demo|package|all]" ;;
     esac
     [[ -f /etc/debian_version ]] && command -v apt-get >/dev/null ||
-        die 2 "this is no Debian. Mailquorum is built on Debian 12 and 13; docker/base-image.sh makes a container."
+        die 2 "this is no Debian. Mailquorum is built on Debian 12 and 13;" \
+            "docker/base-image.sh makes a container."
 
     mapfile -t missing < <(missing_of "${list[@]}")
     if [[ $what == test || $what == all ]]; then
@@ -289,7 +315,8 @@ main() {
     fi
     if [[ $(id -u) -ne 0 ]]; then
         command -v sudo >/dev/null ||
-            die 2 "missing: ${missing[*]:-libraft-dev 0.22}. Run as root: tools/install-deps.sh $what"
+            die 2 "missing: ${missing[*]:-libraft-dev 0.22}." \
+                "Run as root: tools/install-deps.sh $what"
         exec sudo -- "$BASH" "$(readlink -f "$0")" "$what"
     fi
 

@@ -5,7 +5,7 @@
 #include "node/admin/assigner.h"
 #include "node/admin/event_watch.h"
 #include "node/admin/operation_watch.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/request/forward.h"
 #include "node/self.h"

@@ -10,9 +10,9 @@
 #include "node/admin/task.h"
 #include "node/data/user_rule.h"
 #include "node/data/cluster_config.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "proto/unpack.h"
 #include "storage/record.h"
@@ -112,7 +112,7 @@ static void answer(struct assignment *t, Mq__Outcome outcome, enum status s, con
 /* The site that the user's shard prefers; "" when it has no preference. */
 static const char *home_of(const struct assignment *t)
 {
-    const Mq__FoundingShard *record = shards_record(t->assigner->service->shards, t->shard);
+    const Mq__LayoutShard *record = shards_record(t->assigner->service->shards, t->shard);
     return record != NULL && record->n_preference > 0 ? record->preference[0] : "";
 }
 
@@ -288,7 +288,7 @@ void assign_start(struct request *r, const Mq__AdminUserAssign *m)
     const struct service *s = r->service;
     bool by_rule = m->shard == SHARD_DIRECTORY;
     shard_id shard =
-        by_rule ? user_rule_shard(&s->cluster_config->user_shards, shards_founding(s->shards),
+        by_rule ? user_rule_shard(&s->cluster_config->user_shards, shards_layout(s->shards),
                                   m->user, r->asker.identity.site)
                 : m->shard;
     if (m->user[0] == '\0' || strlen(m->user) > USER_BYTES_MAX ||
@@ -381,7 +381,7 @@ void user_rename_start(struct request *r, const Mq__AdminUserRename *m)
 /* The next shard, or the directory after the last one. Shards are asked once an hour. */
 static void next_shard(struct assigner *a, uint64_t now_ms)
 {
-    const Mq__Founding *f = shards_founding(a->service->shards);
+    const Mq__Layout *f = shards_layout(a->service->shards);
     shard_id last = a->shard;
     a->after[0] = '\0';
     a->shard = SHARD_DIRECTORY;

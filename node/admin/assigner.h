@@ -15,6 +15,7 @@
 
 struct assigner;
 
+/* Fails with NO_MEMORY. */
 enum status assigner_new(struct service *s, struct assigner **out_a);
 void assigner_free(struct assigner *a);
 /* AdminUserAssign. Shard SHARD_DIRECTORY: by the rules of users.shard, and only on the leader of

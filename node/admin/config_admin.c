@@ -11,7 +11,7 @@
 #include "node/data/user_rule.h"
 #include "node/config.h"
 #include "node/data/cluster_config.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
 #include "node/net/link.h"
@@ -113,8 +113,8 @@ static enum status check_level(struct admin *admin, uint64_t level, struct error
                          "the cluster has feature level %u already: it only rises",
                          admin->cluster_config->level);
     }
-    for (uint32_t i = 0; i < admin->self->founding->nodes_n; i++) {
-        const struct founding_node *f = &admin->self->founding->nodes[i];
+    for (uint32_t i = 0; i < admin->self->layout->nodes_n; i++) {
+        const struct layout_node *f = &admin->self->layout->nodes[i];
         uint64_t age_ms;
         const Mq__NodeView *said = view_find(admin->views, f->node, &age_ms);
         bool self = f == admin->self->me;
@@ -149,7 +149,7 @@ static enum status check(struct admin *admin, const Mq__AdminConfigSet *a, struc
     cluster_config_defaults(admin->cluster_config, &s); /* an empty value means the default */
     enum status status = a->value[0] == '\0' ? OK : cluster_setting_check(row, a->value, &s, e);
     if (status == OK && row->row.type == SETTING_TYPE_LIST) {
-        return user_rules_check(&s.user_shards, shards_founding(admin->shards), e);
+        return user_rules_check(&s.user_shards, shards_layout(admin->shards), e);
     }
     return status == OK && row->rises ? check_level(admin, s.feature_level, e) : status;
 }

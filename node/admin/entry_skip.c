@@ -1,7 +1,7 @@
 /* Skips an entry that no replica can apply (raft/skip.h).
  *
- *   plan: what the entry is, and the rails -> apply with the hash of the plan -> the leader appends
- *   the skip -> wait until the leader's replica is past the entry */
+ *   plan: what the entry is, and the preconditions -> apply with the hash of the plan -> the leader
+ *   appends the skip -> wait until the leader's replica is past the entry */
 #include "node/admin/admin.h"
 
 #include <inttypes.h>
@@ -13,15 +13,15 @@
 #include "base/sentence.h"
 #include "node/admin/plan.h"
 #include "node/config.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
 #include "node/events.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/request/audit.h"
 #include "node/self.h"
 #include "proto/seal.h"
-#include "raft/rules/finding.h"
+#include "node/health/finding.h"
 
 struct skipping {
     struct task task;
@@ -59,7 +59,7 @@ static void tell_batch(struct plan *p, struct bytes batch)
         return;
     }
     if (h.skip_index != 0) {
-        (void)plan_fact(p, "it skips entry %" PRIu64 ", which these copies have applied",
+        (void)plan_fact(p, "it skips entry %" PRIu64 ", which these replicas have applied",
                         h.skip_index);
     }
     for (uint32_t i = 0; i < h.count && batch_next(batch, &cursor, &item) == OK; i++) {
@@ -87,7 +87,8 @@ static void tell_entry(struct plan *p, const struct admin *admin, const struct s
 
 /* ---- what must hold ---- */
 
-static void rail_of_majority(struct plan *p, const struct admin *admin, const struct shard_view *v)
+static void precondition_of_majority(struct plan *p, const struct admin *admin,
+                                     const struct shard_view *v)
 {
     unsigned voters = 0, reached = 0;
     for (uint32_t i = 0; i < v->peers_n; i++) {
@@ -96,13 +97,13 @@ static void rail_of_majority(struct plan *p, const struct admin *admin, const st
         voters += peer->voter;
         reached += peer->voter && peer->contact_known && fresh;
     }
-    plan_rail(p, "majority", reached > voters / 2, "%u of %u voters answer, %u are needed", reached,
-              voters, voters / 2 + 1);
+    plan_precondition(p, "majority", reached > voters / 2, "%u of %u voters answer, %u are needed",
+                      reached, voters, voters / 2 + 1);
 }
 
-/* If a copy is past the entry, the others can copy from it, and nothing is lost. */
-static void rail_of_others(struct plan *p, const struct admin *admin, const struct shard_options *o,
-                           uint64_t index)
+/* If a replica is past the entry, the others can fetch its snapshot, and nothing is lost. */
+static void precondition_of_others(struct plan *p, const struct admin *admin,
+                                   const struct shard_options *o, uint64_t index)
 {
     char past[PLAN_LINE_BYTES / 2], unheard[PLAN_LINE_BYTES / 3];
     struct sentence a, b;
@@ -112,7 +113,7 @@ static void rail_of_others(struct plan *p, const struct admin *admin, const stru
     for (uint32_t i = 0; i < o->members_n; i++) {
         const struct shard_member *m = &o->members[i];
         const Mq__ReplicaView *r = view_replica(admin->views, m->node, o->shard);
-        const struct founding_node *node = founding_find_node(admin->self->founding, m->node);
+        const struct layout_node *node = layout_find_node(admin->self->layout, m->node);
         const char *name = node != NULL ? node->name : "a removed node";
         if (m->node == admin->self->me->node ||
             (m->role == ROLE_WITNESS && o->shard != SHARD_DIRECTORY)) {
@@ -126,10 +127,11 @@ static void rail_of_others(struct plan *p, const struct admin *admin, const stru
     }
     name_list_end(&have);
     name_list_end(&silent);
-    plan_rail(p, "nobody_applied_it", have.n == 0, "%s%s%s%s",
-              have.n == 0 ? "no copy that answers is past it" : past,
-              have.n == 0 ? "" : " applied it: wait, the others copy from there",
-              silent.n == 0 ? "" : "; not heard: ", unheard);
+    plan_precondition(
+        p, "nobody_applied_it", have.n == 0, "%s%s%s%s",
+        have.n == 0 ? "no replica that answers is past it" : past,
+        have.n == 0 ? "" : " applied it: wait, the others fetch a snapshot from there",
+        silent.n == 0 ? "" : "; not heard: ", unheard);
 }
 
 static void make_plan(const struct admin *admin, const struct shard_options *o,
@@ -142,20 +144,20 @@ static void make_plan(const struct admin *admin, const struct shard_options *o,
     plan_cover(p, index);
     plan_cover(p, v->stopped_term);
     if (here) {
-        plan_rail(p, "stopped_before_it", true, "%s can't apply it: %s", admin->self->me->name,
-                  status_text(v->stopped_why));
+        plan_precondition(p, "stopped_before_it", true, "%s can't apply it: %s",
+                          admin->self->me->name, status_text(v->stopped_why));
         tell_entry(p, admin, v);
     } else if (v->stopped_index != 0) {
-        plan_rail(p, "stopped_before_it", false, "%s stopped before entry %" PRIu64,
-                  admin->self->me->name, v->stopped_index);
+        plan_precondition(p, "stopped_before_it", false, "%s stopped before entry %" PRIu64,
+                          admin->self->me->name, v->stopped_index);
     } else {
-        plan_rail(p, "stopped_before_it", false, "%s leads and has not stopped before an entry",
-                  admin->self->me->name);
+        plan_precondition(p, "stopped_before_it", false,
+                          "%s leads and has not stopped before an entry", admin->self->me->name);
     }
-    rail_of_majority(p, admin, v);
-    rail_of_others(p, admin, o, index);
+    precondition_of_majority(p, admin, v);
+    precondition_of_others(p, admin, o, index);
     snprintf(p->effect, sizeof(p->effect),
-             "no copy will ever apply entry %" PRIu64 " of term %" PRIu64
+             "no replica will ever apply entry %" PRIu64 " of term %" PRIu64
              "; its commands are lost, and the shard goes on",
              index, v->stopped_term);
     snprintf(p->undo, sizeof(p->undo), "none");

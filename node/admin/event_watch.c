@@ -11,7 +11,7 @@
 #include "node/admin/task.h"
 #include "node/config.h"
 #include "node/data/data_directory.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
 #include "node/events.h"
@@ -24,7 +24,7 @@
 
 static const char *node_name(const struct admin *admin, node_id id)
 {
-    const struct founding_node *f = founding_find_node(admin->self->founding, id);
+    const struct layout_node *f = layout_find_node(admin->self->layout, id);
     return f != NULL ? f->name : "?";
 }
 
@@ -103,22 +103,23 @@ static void state_look(const struct admin *admin, struct seen_shard *seen,
 {
     bool bad = v->state >= SHARD_LOST && v->state != SHARD_CLOSED;
     if (v->state == SHARD_INSTALLING && seen->state != SHARD_INSTALLING) {
-        events_add(admin->self->events, "MQ-EVENT-INSTALL", EVENT_BLUE, v->name, NULL,
-                   "fetching a copy of shard %s, because the log that follows this copy is gone",
-                   v->name);
+        events_add(
+            admin->self->events, "MQ-EVENT-INSTALL", EVENT_BLUE, v->name, NULL,
+            "fetching a snapshot of shard %s, because the log that follows this replica is gone",
+            v->name);
     } else if (bad && seen->state != v->state) {
         events_add(admin->self->events, "MQ-SHARD-STATE", EVENT_ORANGE, v->name, NULL,
-                   "the copy of shard %s has a problem: %s", v->name, v->text);
+                   "the replica of shard %s has a problem: %s", v->name, v->text);
     }
     if (v->installs_total > seen->installs_total) {
         events_add(admin->self->events, "MQ-EVENT-INSTALL", EVENT_BLUE, v->name, NULL,
-                   "a copy of shard %s is installed, at index %" PRIu64, v->name,
+                   "a snapshot of shard %s is installed, at index %" PRIu64, v->name,
                    v->checkpoint_index);
     }
     if (v->rotten_index > seen->rotten_index) {
         events_add(admin->self->events, "MQ-LOG-ROT", EVENT_ORANGE, v->name, NULL,
                    "the log of shard %s cannot be read up to index %" PRIu64
-                   ". A node that lacks it gets a copy instead",
+                   ". A node that lacks it gets a snapshot instead",
                    v->name, v->rotten_index);
     }
     seen->rotten_index = v->rotten_index;

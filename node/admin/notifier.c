@@ -1,18 +1,15 @@
 #include "node/admin/notifier.h"
 
-#include <jansson.h>
-#include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/log_line.h"
+#include "node/admin/admin.h"
 #include "node/admin/own_view.h"
-#include "node/admin/task.h"
 #include "node/config.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 
 static void on_closed(uv_handle_t *h);
@@ -23,10 +20,12 @@ static void on_exit_of(uv_process_t *child, int64_t code, int signal)
     uv_close((uv_handle_t *)child, on_closed);
 }
 
-static void run(struct notifier *n, enum notifier_state state, const char **words, int output)
+static void tell(struct notifier *n, const char *summary)
 {
+    const char *words[] = {n->admin->self->config->notify_command, severity_name(n->seen), summary,
+                           NULL};
     uv_stdio_container_t streams[] = {{.flags = UV_IGNORE},
-                                      {.flags = UV_INHERIT_FD, .data.fd = output},
+                                      {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
                                       {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
     uv_process_options_t o = {.exit_cb = on_exit_of,
                               .file = words[0],
@@ -34,7 +33,7 @@ static void run(struct notifier *n, enum notifier_state state, const char **word
                               .flags = UV_PROCESS_DETACHED, /* a group that can be killed */
                               .stdio_count = 3,
                               .stdio = streams};
-    n->state = state;
+    n->state = NOTIFIER_TELLS;
     n->due_ms = n->admin->self->loop->now_ms + NOTIFIER_RUN_MS_MAX;
     int failure = uv_spawn(&n->admin->self->loop->uv, &n->child, &o);
     if (failure != 0) {
@@ -42,53 +41,55 @@ static void run(struct notifier *n, enum notifier_state state, const char **word
     }
 }
 
-static void look(struct notifier *n)
+static void on_read(struct shard_read *r)
 {
-    char node[sizeof("unix:") + sizeof(n->admin->self->config->socket)];
-    snprintf(node, sizeof(node), "unix:%s", n->admin->self->config->socket);
-    n->output = memfd_create("status", MFD_CLOEXEC);
-    run(n, NOTIFIER_LOOKS,
-        (const char *[]){"clusterctl", "status", "--node", node, "-o", "json", NULL}, n->output);
-}
-
-/* False: the look has said nothing. */
-static bool judge(struct notifier *n)
-{
-    const char *word = "", *sentence = "";
-    json_t *status = lseek(n->output, 0, SEEK_SET) == 0 ? json_loadfd(n->output, 0, NULL) : NULL;
-    close(n->output);
-    (void)json_unpack(status, "{s:s, s:s}", "severity", &word, "summary", &sentence);
-    enum severity now = SEVERITY_OK, before = n->seen;
-    while (now <= SEVERITY_RED && strcmp(word, severity_name(now)) != 0) {
-        now++;
+    struct notifier *n = container_of(r, struct notifier, read);
+    const struct self *self = n->admin->self;
+    char summary[1024];
+    struct sentence s;
+    enum severity now, before = n->seen;
+    sentence_init(&s, summary, sizeof(summary));
+    n->state = NOTIFIER_IDLE;
+    n->due_ms = self->loop->now_ms + NOTIFIER_JUDGE_MS;
+    if (self->stopping || self->failed ||
+        status_view_summary(n->admin, r->status == OK, &now, &s) != OK) {
+        return;
     }
     n->seen = now == SEVERITY_BLUE ? SEVERITY_OK : now; /* a note wakes nobody */
-    if (now <= SEVERITY_RED && n->seen == before && n->seen != n->admin->own_view->noticed) {
-        run(n, NOTIFIER_TELLS,
-            (const char *[]){n->admin->self->config->notify_command, severity_name(n->seen),
-                             sentence, NULL},
-            STDERR_FILENO);
+    if (n->seen == before && n->seen != n->admin->own_view->noticed) {
+        tell(n, summary);
     }
-    json_decref(status);
-    return now <= SEVERITY_RED;
+}
+
+static void read_directory(struct notifier *n, uint64_t now_ms)
+{
+    struct node_shard *directory = shards_find(n->admin->shards, SHARD_DIRECTORY);
+    n->state = NOTIFIER_READS;
+    n->read = (struct shard_read){
+        .deadline_ms = now_ms + STATUS_QUORUM_MS_MAX, .done = on_read, .status = STATUS_NOT_FOUND};
+    if (directory == NULL) {
+        on_read(&n->read);
+        return;
+    }
+    shard_read(directory->shard, &n->read);
+    loop_again(n->admin->self->loop);
 }
 
 static void on_closed(uv_handle_t *h)
 {
     struct notifier *n = container_of((uv_process_t *)h, struct notifier, child);
     const struct self *self = n->admin->self;
-    bool told = n->state == NOTIFIER_TELLS;
     n->state = NOTIFIER_IDLE;
-    n->due_ms = self->loop->now_ms + NOTIFIER_LOOK_MS;
+    n->due_ms = self->loop->now_ms + NOTIFIER_JUDGE_MS;
     if (self->stopping || self->failed) {
         return;
     }
-    if (told ? n->code != 0 : !judge(n)) {
+    if (n->code != 0) {
         log_error("event=notify.failed message=MQ-NOTIFY program=%s code=%d why=\"%s\"",
-                  told ? self->config->notify_command : "clusterctl", (int)n->code,
+                  self->config->notify_command, (int)n->code,
                   n->code < 0 ? uv_strerror((int)n->code) : "it has failed");
         n->due_ms = self->loop->now_ms + NOTIFIER_AGAIN_MS;
-    } else if (told) {
+    } else {
         log_info("event=notify.told severity=%s", severity_name(n->seen));
         struct own_view *own = n->admin->own_view;
         uint64_t wall_ms = clock_wall_ms(&clock_system);
@@ -101,7 +102,7 @@ void notifier_tick(struct notifier *n, const struct admin *admin, uint64_t now_m
 {
     const struct node_shard *directory = &admin->shards->by_id[SHARD_DIRECTORY];
     n->admin = admin;
-    if (directory->leader != 0 || n->led_ms == 0 || !admin->self->founded) {
+    if (directory->leader != 0 || n->led_ms == 0 || !admin->self->bootstrapped) {
         n->led_ms = now_ms;
     }
     for (node_id i = 1; i <= NODES_MAX && directory->leader != 0; i++) {
@@ -115,11 +116,11 @@ void notifier_tick(struct notifier *n, const struct admin *admin, uint64_t now_m
         return;
     }
     if (n->state != NOTIFIER_IDLE) {
-        if (uv_is_active((uv_handle_t *)&n->child)) {
+        if (n->state == NOTIFIER_TELLS && uv_is_active((uv_handle_t *)&n->child)) {
             (void)uv_kill(-n->child.pid, SIGKILL);
         }
     } else if (directory->leads || now_ms - n->led_ms >= NOTIFIER_ALONE_MS) {
-        look(n);
+        read_directory(n, now_ms);
     } else {
         n->seen = (enum severity)admin->own_view->noticed;
     }
@@ -127,7 +128,7 @@ void notifier_tick(struct notifier *n, const struct admin *admin, uint64_t now_m
 
 void notifier_stop(struct notifier *n)
 {
-    if (n->state != NOTIFIER_IDLE && !uv_is_closing((uv_handle_t *)&n->child)) {
+    if (n->state == NOTIFIER_TELLS && !uv_is_closing((uv_handle_t *)&n->child)) {
         uv_close((uv_handle_t *)&n->child, NULL);
     }
 }

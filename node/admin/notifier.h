@@ -1,8 +1,8 @@
 /* Runs [node] notify_command once for each change of severity. A handle.
  *
- *   look   `clusterctl status` asks this node. Only clusterctl puts the state of mail, feeds and
- *          cluster into one sentence, and the pager must say what the screen says
- *   tell   two looks in a row have a new severity: the command runs. If it fails, it runs again
+ *   read   the node reads the directory, to learn whether it has a quorum. Then it judges as it
+ *          does for `status`, so the pager says what the screen says
+ *   tell   two verdicts in a row have a new severity: the command runs. If it fails, it runs again
  *
  * The leader of the directory does this. A node that knows no leader for NOTIFIER_ALONE_MS speaks
  * for itself. All nodes pass on what was told last, so the next leader does not repeat an alarm,
@@ -13,23 +13,24 @@
 #include <uv.h>
 
 #include "base/severity.h"
+#include "raft/shard.h"
 
-#define NOTIFIER_LOOK_MS    2000u
+#define NOTIFIER_JUDGE_MS   2000u
 #define NOTIFIER_ALONE_MS   30000u
 #define NOTIFIER_AGAIN_MS   30000u /* after a failure */
 #define NOTIFIER_RUN_MS_MAX 60000u
 
 struct admin;
 
-enum notifier_state { NOTIFIER_IDLE, NOTIFIER_LOOKS, NOTIFIER_TELLS };
+enum notifier_state { NOTIFIER_IDLE, NOTIFIER_READS, NOTIFIER_TELLS };
 
 struct notifier { /* zeroed at first */
     const struct admin *admin;
     enum notifier_state state;
+    struct shard_read read;
     uv_process_t child;
     int64_t code;    /* of the child; less than 0: a libuv error */
-    int output;      /* a file in memory, while it looks */
-    uint64_t due_ms; /* of the next look, or of the end of the child */
+    uint64_t due_ms; /* of the next verdict, or of the end of the child */
     uint64_t led_ms; /* when a leader was last known */
     enum severity seen;
 };

@@ -9,8 +9,8 @@
 #include "node/data/cluster_config.h"
 #include "node/data/data_directory.h"
 #include "node/data/feed_table.h"
-#include "node/data/founder.h"
-#include "node/data/founding.h"
+#include "node/data/bootstrap.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
 #include "node/net/link.h"
@@ -99,7 +99,7 @@ static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
     n->up_ms = last->up_ms;
     n->stall_ms = last->stall_ms;
     n->stall_age_ms = last->stalled ? older(last->stall_age_ms, age) : AGE_UNKNOWN;
-    n->state = last->state <= NODE_EMPTIED ? (enum node_state)last->state : NODE_UNFOUNDED;
+    n->state = last->state <= NODE_EMPTIED ? (enum node_state)last->state : NODE_BOOTSTRAPPING;
     snprintf(n->details, sizeof(n->details), "%s", last->details);
     n->disk_free_bytes = last->disk_free_bytes;
     n->disk_total_bytes = last->disk_total_bytes;
@@ -113,13 +113,13 @@ static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
 
 static void see_nodes(struct build *b, const Mq__NodeView *own)
 {
-    const struct founding *f = b->admin->self->founding;
+    const struct layout *f = b->admin->self->layout;
     for (unsigned i = 0; i < b->o->nodes_n; i++) {
         struct observed_node *n = &b->o->nodes[i];
         n->node = f->nodes[i].node;
         n->role = f->nodes[i].role;
         n->joining = f->nodes[i].joining;
-        n->duty = (enum duty)f->message->nodes[i]->duty;
+        n->maintenance = (enum maintenance)f->message->nodes[i]->maintenance;
         n->until_ms = f->message->nodes[i]->until_ms;
         snprintf(n->name, sizeof(n->name), "%s", f->nodes[i].name);
         snprintf(n->site, sizeof(n->site), "%s", f->nodes[i].site);
@@ -132,7 +132,7 @@ static void see_nodes(struct build *b, const Mq__NodeView *own)
 
 /* ---- shards ---- */
 
-/* What the node says of its own copy, and of the leader that it follows. */
+/* What the node says of its own replica, and of the leader that it follows. */
 static void see_replica(const struct build *b, shard_id shard, struct observed_replica *r)
 {
     const Mq__ShardView *said = view_shard_of(b->words[r->place], shard);
@@ -145,7 +145,7 @@ static void see_replica(const struct build *b, shard_id shard, struct observed_r
     r->known = true;
     r->leads = own->leads;
     r->state = own->state <= SHARD_CLOSED ? (enum shard_state)own->state : SHARD_CLOSED;
-    r->copied_percent = own->copied_percent;
+    r->fetched_percent = own->fetched_percent;
     snprintf(r->details, sizeof(r->details), "%s", own->details);
     r->term = said->term;
     r->last_index = own->last_index;
@@ -176,7 +176,7 @@ static void see_why(const struct build *b, struct observed_shard *s)
     }
 }
 
-/* What the leader says of the other copies, and of its lead. */
+/* What the leader says of the other replicas, and of its lead. */
 static void see_leader(const struct build *b, struct observed_shard *s)
 {
     const Mq__ShardView *said =
@@ -193,8 +193,8 @@ static void see_leader(const struct build *b, struct observed_shard *s)
     s->durability = (enum durability_state)said->durability_state;
     s->held_mailboxes = said->held_mailboxes;
     s->held_messages = said->held_messages;
-    if (said->full_table != NULL && said->full_table->table < SHARE_TABLES) {
-        s->full.table = (enum share_table)said->full_table->table;
+    if (said->full_table != NULL && said->full_table->table < ALLOWANCE_TABLES) {
+        s->full.table = (enum allowance_table)said->full_table->table;
         s->full.used = said->full_table->used;
         s->full.max = said->full_table->max;
         s->full.held = said->full_table->held;
@@ -237,7 +237,7 @@ static void see_votes(const struct build *b, struct observed_shard *s)
             best = r;
         }
     }
-    if (best == NULL || b->admin->self->founding->message->version == 0) {
+    if (best == NULL || b->admin->self->layout->message->version == 0) {
         return;
     }
     const Mq__ShardView *said = view_shard_of(b->words[best->place], s->shard);
@@ -255,7 +255,7 @@ static void see_votes(const struct build *b, struct observed_shard *s)
     }
 }
 
-static void see_shard(const struct build *b, const Mq__FoundingShard *record,
+static void see_shard(const struct build *b, const Mq__LayoutShard *record,
                       struct observed_shard *s)
 {
     s->shard = record->shard;
@@ -298,20 +298,20 @@ static void see_feeds(struct build *b)
 enum status observe(const struct admin *admin, const Mq__NodeView *own, bool quorum, bool local,
                     const char *note, struct observation *out_o)
 {
-    const Mq__Founding *m = shards_founding(admin->shards);
+    const Mq__Layout *m = shards_layout(admin->shards);
     struct build b = {.admin = admin, .o = out_o};
-    uint64_t began_ms = admin->founder->began_ms;
+    uint64_t began_ms = admin->bootstrap->began_ms;
     size_t shards = m->n_shards < SHARDS_MAX ? m->n_shards : SHARDS_MAX;
     *out_o = (struct observation){
-        .founded = admin->self->data->founded,
-        .replaced = admin->founder->replaced || admin->self->me->joined != 0,
+        .bootstrapped = admin->self->data->bootstrapped,
+        .replaced = admin->bootstrap->replaced || admin->self->me->joined != 0,
         .running_ms = began_ms != 0 ? clock_monotonic_ms(&clock_system) - began_ms : 0,
         .quorum = quorum,
         .local = local,
         .wall_ms = clock_wall_ms(&clock_system),
         .note = note,
-        .nodes = calloc(admin->self->founding->nodes_n, sizeof(*out_o->nodes)),
-        .nodes_n = admin->self->founding->nodes_n,
+        .nodes = calloc(admin->self->layout->nodes_n, sizeof(*out_o->nodes)),
+        .nodes_n = admin->self->layout->nodes_n,
         .shards = calloc(shards > 0 ? shards : 1, sizeof(*out_o->shards)),
         .shards_n = (unsigned)shards,
         .feeds = calloc(admin->feeds->n > 0 ? admin->feeds->n : 1, sizeof(*out_o->feeds)),

@@ -5,43 +5,44 @@
 #include "base/text.h"
 #include "node/admin/task.h"
 #include "node/config.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 
 #define LOOK_MS              100u
 #define CHECKPOINT_LISTED_MS 1000u
 
-static void copy_show(const struct admin *admin, struct operation *op, const struct shard_view *v,
-                      uint64_t now_ms)
+static void snapshot_show(const struct admin *admin, struct operation *op,
+                          const struct shard_view *v, uint64_t now_ms)
 {
-    const struct founding_node *from = founding_find_node(admin->self->founding, v->copy_from);
+    const struct layout_node *from = layout_find_node(admin->self->layout, v->snapshot_from);
     char step[80];
     text_format(step, sizeof(step), "fetching from %s", from != NULL ? from->name : "?");
-    if (v->copy_from != 0 && op != NULL) {
-        op->total = v->copy_size;
-        operation_move(op, now_ms, v->copy_bytes, step, v->copy_size == 0 ? "its answer" : "");
+    if (v->snapshot_from != 0 && op != NULL) {
+        op->total = v->snapshot_size;
+        operation_move(op, now_ms, v->snapshot_bytes, step,
+                       v->snapshot_size == 0 ? "its answer" : "");
     } else {
-        operation_move(op, now_ms, 0, "looking for a node to copy from",
+        operation_move(op, now_ms, 0, "looking for a node that has a snapshot",
                        "a member with a state that reaches far enough");
     }
 }
 
-/* The operation ends when the replica has started again from the copy. A small copy may be fetched
- * and installed between two looks. */
-static void copy_look(struct operation_watch *w, struct admin *admin, const struct shard_view *v,
-                      uint64_t now_ms)
+/* The operation ends when the replica has started again from the snapshot. A small snapshot may be
+ * fetched and installed between two looks. */
+static void snapshot_look(struct operation_watch *w, struct admin *admin,
+                          const struct shard_view *v, uint64_t now_ms)
 {
-    struct operation **op = &w->copies[v->shard];
+    struct operation **op = &w->snapshots[v->shard];
     uint64_t *installs = &w->installs[v->shard];
     bool wanted = v->state == SHARD_INSTALLING || v->state == SHARD_LOST;
     bool installed = v->installs_total > *installs;
     if ((wanted || installed) && *op == NULL) {
-        *op = operation_begin(&admin->operations, now_ms, OPERATION_COPY, v->name, 0);
+        *op = operation_begin(&admin->operations, now_ms, OPERATION_SNAPSHOT, v->name, 0);
     }
     if (wanted) {
-        copy_show(admin, *op, v, now_ms);
+        snapshot_show(admin, *op, v, now_ms);
     } else if (*op != NULL && v->state != SHARD_RESTARTING && v->state != SHARD_OPENING) {
         operation_move(*op, now_ms, (*op)->done, installed ? "in place" : "not needed any more",
                        "");
@@ -81,7 +82,7 @@ void operation_watch_tick(struct operation_watch *w, struct admin *admin, uint64
         struct shard_view v;
         if (ns != NULL) {
             shard_get_view(ns->shard, now_ms, &v);
-            copy_look(w, admin, &v, now_ms);
+            snapshot_look(w, admin, &v, now_ms);
             checkpoint_look(w, admin, &v, now_ms);
         }
     }

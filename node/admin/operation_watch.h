@@ -1,4 +1,4 @@
-/* Finds the copies and checkpoints that a shard makes by itself, and lists them among the
+/* Finds the snapshots and checkpoints that a shard makes by itself, and lists them among the
  * operations. */
 #ifndef MQ_NODE_OPERATION_WATCH_H
 #define MQ_NODE_OPERATION_WATCH_H
@@ -10,8 +10,8 @@ struct operation;
 struct request;
 
 struct operation_watch { /* by shard; zeroed: nothing was seen yet */
-    struct operation *copies[SHARDS_MAX], *checkpoints[SHARDS_MAX];
-    uint64_t installs[SHARDS_MAX];         /* copies put in place so far */
+    struct operation *snapshots[SHARDS_MAX], *checkpoints[SHARDS_MAX];
+    uint64_t installs[SHARDS_MAX];         /* snapshots installed so far */
     uint64_t checkpointing_ms[SHARDS_MAX]; /* since when; 0 = none is taken */
     uint64_t looked_ms;
 };

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/share.h"
+#include "base/allowance.h"
 
-/* A free place, else that of the operation that ended first. */
-static struct operation *place(struct operations *o)
+/* A free slot, else that of the operation that ended first. */
+static struct operation *slot(struct operations *o)
 {
     struct operation *best = NULL;
     for (unsigned i = 0; i < OPERATIONS_MAX; i++) {
@@ -30,13 +30,13 @@ static bool has_room(const struct operations *o, enum operation_kind kind)
         running += o->items[i].running;
         own += o->items[i].running && o->items[i].kind == kind;
     }
-    return share_allows(own, running, OPERATIONS_MAX, 1);
+    return allowance_allows(own, running, OPERATIONS_MAX, 1);
 }
 
 struct operation *operation_begin(struct operations *o, uint64_t now_ms, enum operation_kind kind,
                                   const char *object, uint64_t total)
 {
-    struct operation *op = has_room(o, kind) ? place(o) : NULL;
+    struct operation *op = has_room(o, kind) ? slot(o) : NULL;
     if (op == NULL) {
         return NULL;
     }

@@ -1,5 +1,5 @@
-/* What this node does that takes long: it fetches a copy, takes a checkpoint, or verifies.
- * `clusterctl op` shows these operations. One that has ended stays in the table until its place is
+/* What this node does that takes long: it fetches a snapshot, takes a checkpoint, or verifies.
+ * `clusterctl op` shows these operations. One that has ended stays in the table until its slot is
  * needed. Nothing depends on the table: if it is full, operation_begin() returns NULL, and the
  * other functions take that. */
 #ifndef MQ_NODE_OPERATIONS_H

@@ -12,12 +12,12 @@
 #include "base/version.h"
 #include "node/config.h"
 #include "node/data/data_directory.h"
-#include "node/data/founder.h"
-#include "node/data/founding.h"
+#include "node/data/bootstrap.h"
+#include "node/data/layout.h"
 #include "node/data/holdings.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/net/certificates.h"
 #include "node/net/link.h"
 #include "node/net/listener.h"
@@ -66,7 +66,8 @@ static void own_replica(struct shard_item *item, Mq__ReplicaView *r, node_id sel
     r->leads = v->role == ENGINE_LEADER;
     r->state = v->state;
     r->details = v->text;
-    r->copied_percent = v->copy_size > 0 ? (uint32_t)(v->copy_bytes * 100 / v->copy_size) : 0;
+    r->fetched_percent =
+        v->snapshot_size > 0 ? (uint32_t)(v->snapshot_bytes * 100 / v->snapshot_size) : 0;
 }
 
 /* What this node knows of a replica on another node. */
@@ -167,7 +168,7 @@ static void add_shard(void *arg, struct shard *s)
 }
 
 /* How well this node hears another: by its last pong or its last view. */
-static void own_hearing(struct own *o, const struct founding_node *to)
+static void own_hearing(struct own *o, const struct layout_node *to)
 {
     const struct views *views = o->from->views;
     const struct link *l = links_find(o->from->links, to->node);
@@ -232,22 +233,22 @@ static void fill_node(struct own *o)
     v->incarnation = self->data->incarnation;
     v->certificate_expires_ms = tls_context_identity(self->tls)->expires_ms;
     v->reload_refused = from->certificates->refused;
-    v->state = self->stopping            ? NODE_STOPPING
-               : self->data->founded     ? NODE_RUNNING
-               : from->founder->replaced ? NODE_EMPTIED
-                                         : NODE_UNFOUNDED;
-    v->layout = self->founding->message->version;
-    v->blank_disk = self->data->founded ? 0 : self->data->disk_id;
+    v->state = self->stopping              ? NODE_STOPPING
+               : self->data->bootstrapped  ? NODE_RUNNING
+               : from->bootstrap->replaced ? NODE_EMPTIED
+                                           : NODE_BOOTSTRAPPING;
+    v->layout = self->layout->message->version;
+    v->blank_disk = self->data->bootstrapped ? 0 : self->data->disk_id;
     v->noticed = from->noticed;
     v->noticed_ms = from->noticed_ms;
-    v->details = self->data->founded ? v->details : from->founder->text;
+    v->details = self->data->bootstrapped ? v->details : from->bootstrap->text;
     v->up_ms = o->now_ms - from->started_ms;
     v->stalled = from->stall_end_ms != 0;
     v->stall_ms = from->stall_ms;
     v->stall_age_ms = o->now_ms - from->stall_end_ms;
-    for (uint32_t i = 0; i < self->founding->nodes_n && i < NODES_MAX; i++) {
-        if (&self->founding->nodes[i] != self->me) {
-            own_hearing(o, &self->founding->nodes[i]);
+    for (uint32_t i = 0; i < self->layout->nodes_n && i < NODES_MAX; i++) {
+        if (&self->layout->nodes[i] != self->me) {
+            own_hearing(o, &self->layout->nodes[i]);
         }
     }
     v->hears = o->hears_pointers;

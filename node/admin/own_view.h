@@ -11,7 +11,7 @@
 #include "proto/api.pb-c.h"
 
 struct certificates;
-struct founder;
+struct bootstrap;
 struct holdings;
 struct links;
 struct listener;
@@ -31,7 +31,7 @@ struct own_view {
     const struct shards *shards;
     const struct holdings *holdings;
     const struct certificates *certificates;
-    struct founder *founder;
+    struct bootstrap *bootstrap;
     /* its own */
     uint64_t sent_ms, disk_asked_ms;
     uint64_t started_ms, ticked_ms;

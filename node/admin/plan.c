@@ -23,18 +23,18 @@ void plan_cover(struct plan *p, uint64_t value)
     p->covered = hash_bytes(p->covered, &value, sizeof(value));
 }
 
-void plan_rail(struct plan *p, const char *name, bool ok, const char *format, ...)
+void plan_precondition(struct plan *p, const char *name, bool ok, const char *format, ...)
 {
-    size_t i = p->message.n_rails;
+    size_t i = p->message.n_preconditions;
     must(i < PLAN_LINES_MAX);
     va_list args;
     va_start(args, format);
     text_format_list(p->texts[i], sizeof(p->texts[i]), format, args);
     va_end(args);
-    mq__rail__init(&p->rails[i]);
-    p->rails[i].name = (char *)(uintptr_t)name;
-    p->rails[i].ok = ok;
-    p->message.n_rails++;
+    mq__precondition__init(&p->preconditions[i]);
+    p->preconditions[i].name = (char *)(uintptr_t)name;
+    p->preconditions[i].ok = ok;
+    p->message.n_preconditions++;
     p->good = p->good && ok;
 }
 
@@ -53,12 +53,12 @@ bool plan_fact(struct plan *p, const char *format, ...)
 static void point(struct plan *p)
 {
     for (size_t i = 0; i < PLAN_LINES_MAX; i++) {
-        p->rails[i].text = p->texts[i];
-        p->pointers[i] = &p->rails[i];
+        p->preconditions[i].text = p->texts[i];
+        p->pointers[i] = &p->preconditions[i];
         p->facts[i] = p->lines[i];
     }
     snprintf(p->hash, sizeof(p->hash), "%016" PRIx64, p->covered);
-    p->message.rails = p->pointers;
+    p->message.preconditions = p->pointers;
     p->message.facts = p->facts;
     p->message.hash = p->hash;
     p->message.effect = p->effect;

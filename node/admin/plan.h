@@ -1,7 +1,7 @@
-/* What an operation would do, and what must hold for it (rails). An operator sees the plan first,
- * and applies it by its hash, which covers all that must not change between the two.
+/* What an operation would do, and what must hold for it (preconditions). An operator sees the plan
+ * first, and applies it by its hash, which covers all that must not change between the two.
  *
- * plan_init -> plan_cover, plan_rail, plan_fact -> plan_agreed: true, carry it out ->
+ * plan_init -> plan_cover, plan_precondition, plan_fact -> plan_agreed: true, carry it out ->
  * plan_finish. */
 #ifndef MQ_NODE_PLAN_H
 #define MQ_NODE_PLAN_H
@@ -13,21 +13,21 @@
 
 struct plan {
     Mq__Plan message; /* points into this struct */
-    Mq__Rail rails[PLAN_LINES_MAX];
-    Mq__Rail *pointers[PLAN_LINES_MAX];
+    Mq__Precondition preconditions[PLAN_LINES_MAX];
+    Mq__Precondition *pointers[PLAN_LINES_MAX];
     char texts[PLAN_LINES_MAX][PLAN_LINE_BYTES];
     char lines[PLAN_LINES_MAX][PLAN_LINE_BYTES];
     char *facts[PLAN_LINES_MAX];
     char hash[20], effect[256], undo[160];
     uint64_t covered;
-    bool good; /* every rail holds */
+    bool good; /* every precondition holds */
 };
 
 void plan_init(struct plan *p);
 /* The hash changes with it. */
 void plan_cover(struct plan *p, uint64_t value);
 /* name: a literal. At most PLAN_LINES_MAX. */
-void plan_rail(struct plan *p, const char *name, bool ok, const char *format, ...)
+void plan_precondition(struct plan *p, const char *name, bool ok, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 /* Adds a line about what the operation changes. False: the plan is full. */
 bool plan_fact(struct plan *p, const char *format, ...) __attribute__((format(printf, 2, 3)));

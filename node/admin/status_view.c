@@ -9,22 +9,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "node/admin/observe.h"
 #include "node/admin/own_view.h"
 #include "node/admin/verdict.h"
 #include "node/config.h"
 #include "node/data/data_directory.h"
 #include "node/data/feed_table.h"
-#include "node/data/founder.h"
-#include "node/data/founding.h"
+#include "node/data/bootstrap.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
-
-#define QUORUM_MS_MAX 2000u
 
 struct asked {
     uint64_t lag_limit_ms;
@@ -45,7 +42,7 @@ struct shard_row {
 };
 
 struct build {
-    struct admin *admin;
+    const struct admin *admin;
     struct observation seen;
     struct verdict_view verdict;
     uint64_t lag_limit_ms;
@@ -70,7 +67,7 @@ static const Mq__NodeView *said_by(const struct build *b, node_id node, uint64_t
     return view_find(b->admin->views, node, out_age_ms);
 }
 
-static void add_node(struct build *b, const struct founding_node *f)
+static void add_node(struct build *b, const struct layout_node *f)
 {
     uint64_t age;
     const Mq__NodeView *said = said_by(b, f->node, &age);
@@ -95,7 +92,7 @@ static void add_node(struct build *b, const struct founding_node *f)
 }
 
 /* The view of the node that says it leads, in the highest term. NULL: no such node is heard. */
-static const Mq__ShardView *leader_view(const struct build *b, const Mq__FoundingShard *record,
+static const Mq__ShardView *leader_view(const struct build *b, const Mq__LayoutShard *record,
                                         uint32_t *out_node, uint64_t *out_age_ms)
 {
     const Mq__ShardView *best = NULL;
@@ -113,7 +110,7 @@ static const Mq__ShardView *leader_view(const struct build *b, const Mq__Foundin
     return best;
 }
 
-static void add_replica(const struct build *b, struct shard_row *row, const Mq__FoundingMember *m,
+static void add_replica(const struct build *b, struct shard_row *row, const Mq__LayoutMember *m,
                         const Mq__ShardView *leader, const struct observed_replica *seen)
 {
     uint64_t age;
@@ -147,7 +144,7 @@ static void add_replica(const struct build *b, struct shard_row *row, const Mq__
     row->pointers[row->view.n_replicas++] = v;
 }
 
-static void add_shard(struct build *b, const Mq__FoundingShard *record,
+static void add_shard(struct build *b, const Mq__LayoutShard *record,
                       const struct observed_shard *seen)
 {
     struct shard_row *row = &b->shards[b->view.n_shards];
@@ -195,9 +192,9 @@ static void add_feed(struct build *b, struct feed_word *w)
 
 static void say_text(struct build *b, bool quorum, bool local)
 {
-    struct admin *admin = b->admin;
-    if (!admin->self->data->founded) {
-        snprintf(b->text, sizeof(b->text), "%s", admin->founder->text);
+    const struct admin *admin = b->admin;
+    if (!admin->self->data->bootstrapped) {
+        snprintf(b->text, sizeof(b->text), "%s", admin->bootstrap->text);
     } else if (!quorum) {
         snprintf(b->text, sizeof(b->text), "seen by %s alone: the directory %s",
                  admin->self->config->name,
@@ -205,37 +202,34 @@ static void say_text(struct build *b, bool quorum, bool local)
     }
 }
 
-/* The verdict of the rules, and why the shard is led where it is. */
-static void judge(struct build *b, const struct asked *asked, shard_id shard)
+/* Says why the shard is led where it is. */
+static void explain(struct build *b, shard_id shard)
 {
-    Mq__StatusView *v = &b->view;
-    verdict_view_fill(&b->verdict, &b->seen);
-    v->verdict = &b->verdict.message;
-    for (unsigned i = 0; asked->explain && i < b->seen.shards_n; i++) {
+    for (unsigned i = 0; i < b->seen.shards_n; i++) {
         if (b->seen.shards[i].shard == shard) {
             verdict_view_explain(&b->verdict, &b->seen, &b->seen.shards[i]);
-            v->explanation = &b->verdict.explanation;
+            b->view.explanation = &b->verdict.explanation;
         }
     }
 }
 
-static void fill(struct build *b, uint64_t quorum_ms)
+static void fill(struct build *b)
 {
-    struct admin *admin = b->admin;
+    const struct admin *admin = b->admin;
     Mq__StatusView *v = &b->view;
-    const Mq__Founding *m = shards_founding(admin->shards);
-    v->cluster_name = admin->self->founding->cluster_name;
-    v->cluster_id = (ProtobufCBinaryData){16, admin->self->founding->cluster.bytes};
+    const Mq__Layout *m = shards_layout(admin->shards);
+    mq__status_view__init(v);
+    v->cluster_name = admin->self->layout->cluster_name;
+    v->cluster_id = (ProtobufCBinaryData){16, admin->self->layout->cluster.bytes};
     v->node = admin->self->config->name;
     v->quorum = b->seen.quorum;
     v->feature_level = b->seen.level;
     v->local_majority = b->seen.local && observation_majority_heard(&b->seen);
-    v->quorum_ms = quorum_ms;
-    v->as_of_ms = clock_wall_ms(&clock_system);
+    v->as_of_ms = b->seen.wall_ms;
     v->nodes = b->node_pointers;
     v->shards = b->shard_pointers;
-    for (uint32_t i = 0; i < admin->self->founding->nodes_n; i++) {
-        add_node(b, &admin->self->founding->nodes[i]);
+    for (uint32_t i = 0; i < admin->self->layout->nodes_n; i++) {
+        add_node(b, &admin->self->layout->nodes[i]);
     }
     for (size_t i = 0; i < m->n_shards && i < SHARDS_MAX; i++) {
         add_shard(b, m->shards[i], &b->seen.shards[i]);
@@ -248,39 +242,64 @@ static void fill(struct build *b, uint64_t quorum_ms)
     v->text = b->text;
 }
 
-static enum status look(struct build *b, bool quorum, bool local)
+static void build_free(struct build *b)
 {
-    b->shards = calloc(SHARDS_MAX, sizeof(*b->shards));
-    b->own = own_view_new(b->admin->own_view);
-    say_text(b, quorum, local);
-    return b->shards != NULL && b->own != NULL
-               ? observe(b->admin, b->own, quorum, local, b->text, &b->seen)
-               : STATUS_NO_MEMORY;
-}
-
-static void answer(struct request *r, const struct asked *asked, bool quorum, uint64_t quorum_ms)
-{
-    struct build *b = calloc(1, sizeof(*b));
-    if (b == NULL) {
-        request_refuse(r, STATUS_NO_MEMORY, NULL);
-        return;
-    }
-    b->admin = r->service->admin;
-    b->lag_limit_ms = asked->lag_limit_ms;
-    if (look(b, quorum, asked->local) != OK) {
-        request_refuse(r, STATUS_NO_MEMORY, NULL);
-    } else {
-        Mq__AdminResult result = MQ__ADMIN_RESULT__INIT;
-        mq__status_view__init(&b->view);
-        fill(b, quorum_ms);
-        judge(b, asked, r->shard);
-        result.status = &b->view;
-        task_finish(r, MQ__OUTCOME__OUTCOME_APPLIED, OK, "", &result);
-    }
     observe_free(&b->seen);
     mq__node_view__free_unpacked(b->own, NULL);
     free(b->shards);
     free(b);
+}
+
+/* Builds the view with its verdict. Returns NULL without memory. */
+static struct build *build_new(const struct admin *admin, const struct asked *asked, bool quorum)
+{
+    struct build *b = calloc(1, sizeof(*b));
+    if (b == NULL) {
+        return NULL;
+    }
+    b->admin = admin;
+    b->lag_limit_ms = asked->lag_limit_ms;
+    b->shards = calloc(SHARDS_MAX, sizeof(*b->shards));
+    b->own = own_view_new(admin->own_view);
+    say_text(b, quorum, asked->local);
+    if (b->shards == NULL || b->own == NULL ||
+        observe(admin, b->own, quorum, asked->local, b->text, &b->seen) != OK) {
+        build_free(b);
+        return NULL;
+    }
+    fill(b);
+    verdict_view_fill(&b->verdict, &b->seen, &b->view);
+    return b;
+}
+
+enum status status_view_summary(const struct admin *admin, bool quorum, enum severity *out_severity,
+                                struct sentence *out_s)
+{
+    struct build *b = build_new(admin, &(struct asked){0}, quorum);
+    if (b == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    *out_severity = b->verdict.verdict.summary_severity;
+    sentence_add(out_s, "%s", b->verdict.verdict.summary);
+    build_free(b);
+    return OK;
+}
+
+static void answer(struct request *r, const struct asked *asked, bool quorum, uint64_t quorum_ms)
+{
+    Mq__AdminResult result = MQ__ADMIN_RESULT__INIT;
+    struct build *b = build_new(r->service->admin, asked, quorum);
+    if (b == NULL) {
+        request_refuse(r, STATUS_NO_MEMORY, NULL);
+        return;
+    }
+    if (asked->explain) {
+        explain(b, r->shard);
+    }
+    b->view.quorum_ms = quorum_ms;
+    result.status = &b->view;
+    task_finish(r, MQ__OUTCOME__OUTCOME_APPLIED, OK, "", &result);
+    build_free(b);
 }
 
 static void on_read(struct shard_read *q)
@@ -309,8 +328,8 @@ void status_view_start(struct request *r, const Mq__AdminStatus *a)
     t->asked = asked;
     t->asked_ms = now;
     t->read.done = on_read;
-    t->read.deadline_ms =
-        now + QUORUM_MS_MAX < r->deadline_ms ? now + QUORUM_MS_MAX : (now + r->deadline_ms) / 2;
+    t->read.deadline_ms = now + STATUS_QUORUM_MS_MAX < r->deadline_ms ? now + STATUS_QUORUM_MS_MAX
+                                                                      : (now + r->deadline_ms) / 2;
     shard_read(directory->shard, &t->read);
     loop_again(admin->self->loop);
 }

@@ -3,8 +3,8 @@
  * all other nodes try, and the directory takes the first proposal.
  *
  *   a joining node shows an empty data directory  -> only this directory may join
- *   it has its seats in all shards                -> it is a member
- *   a leaving node has no seat any more           -> it is forgotten, and its certificate with it
+ *   it has its roles in all shards                -> it is a member
+ *   a leaving node has no role any more           -> it is forgotten, and its certificate with it
  *   the time of a drain or a suspension is over   -> the node takes part again */
 #ifndef MQ_NODE_STEWARD_H
 #define MQ_NODE_STEWARD_H

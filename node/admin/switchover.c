@@ -1,6 +1,7 @@
 /* Moves the lead of a shard to another node, on request.
  *
- *   plan: rails, hash -> apply with that hash -> transfer -> wait until the new leader is known
+ *   plan: preconditions, hash -> apply with that hash -> transfer -> wait until the new leader is
+ *   known
  *
  * It loses nothing: Raft transfers the lead only to a voter that has all entries. A transfer may
  * fail silently. After some election timeouts the answer says so, and nothing has changed. */
@@ -15,11 +16,11 @@
 #include "base/log_line.h"
 #include "node/admin/plan.h"
 #include "node/config.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
 #include "node/events.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "proto/words.h"
 
@@ -56,17 +57,17 @@ static bool target_runs(struct admin *admin, node_id to, shard_id shard, char *t
     const Mq__ReplicaView *r = view_replica(admin->views, to, shard);
     struct sentence s;
     if (r == NULL) {
-        snprintf(text, size, "it does not report the state of its copy");
+        snprintf(text, size, "it does not report the state of its replica");
         return false;
     }
     sentence_init(&s, text, size);
-    sentence_add(&s, "its copy: ");
-    words_of_replica(r->state, r->copied_percent, r->details, &s);
+    sentence_add(&s, "its replica: ");
+    words_of_replica(r->state, r->fetched_percent, r->details, &s);
     return r->state == SHARD_RUNNING;
 }
 
-static void rails_of_member(struct plan *p, struct admin *admin, const struct shard_view *v,
-                            const struct shard_member *m)
+static void preconditions_of_member(struct plan *p, struct admin *admin, const struct shard_view *v,
+                                    const struct shard_member *m)
 {
     char text[160];
     const struct shard_peer_view *peer = NULL;
@@ -77,47 +78,50 @@ static void rails_of_member(struct plan *p, struct admin *admin, const struct sh
     }
     uint64_t fresh = 2 * admin->self->config->election_timeout_ms;
     bool data = m->role == ROLE_DATA;
-    plan_rail(p, "data_voter", data && peer != NULL && peer->voter, "%s",
-              data ? "it is a data voter" : "it is a witness or a standby, and never leads");
+    plan_precondition(
+        p, "data_voter", data && peer != NULL && peer->voter, "%s",
+        data ? "it is a data voter" : "it is a witness or a standby, and never leads");
     bool alive = peer != NULL && peer->contact_known && peer->contact_age_ms <= fresh;
-    plan_rail(
+    plan_precondition(
         p, "alive", alive,
         alive ? "it answered %" PRIu64 " ms ago" : "it has not answered lately (%" PRIu64 " ms)",
         peer != NULL ? peer->contact_age_ms : 0);
     bool near = peer != NULL && peer->match_known && peer->lag_entries <= LAG_ENTRIES_MAX;
-    plan_rail(p, "caught_up", near, "it is %s behind, %u are allowed",
-              COUNT(peer != NULL ? peer->lag_entries : 0, "entry", "entries"), LAG_ENTRIES_MAX);
+    plan_precondition(p, "caught_up", near, "it is %s behind, %u are allowed",
+                      COUNT(peer != NULL ? peer->lag_entries : 0, "entry", "entries"),
+                      LAG_ENTRIES_MAX);
     bool runs = target_runs(admin, m->node, v->shard, text, sizeof(text));
-    plan_rail(p, "replica_good", runs, "%s", text);
+    plan_precondition(p, "replica_good", runs, "%s", text);
 }
 
-static void make_plan(struct admin *admin, struct node_shard *ns,
-                      const struct founding_node *target, struct plan *p)
+static void make_plan(struct admin *admin, struct node_shard *ns, const struct layout_node *target,
+                      struct plan *p)
 {
     struct shard_view v;
     const struct shard_options *o = shard_get_options(ns->shard);
     plan_init(p);
     shard_get_view(ns->shard, clock_monotonic_ms(&clock_system), &v);
-    plan_rail(p, "leader_settled", v.own_term_committed, "%s",
-              v.own_term_committed ? "the leader has committed in its own term"
-                                   : "the leader has not committed in its own term yet");
-    plan_rail(
+    plan_precondition(p, "leader_settled", v.own_term_committed, "%s",
+                      v.own_term_committed ? "the leader has committed in its own term"
+                                           : "the leader has not committed in its own term yet");
+    plan_precondition(
         p, "another_node", target->node != admin->self->me->node, "%s",
         target->node != admin->self->me->node ? "it is not the leader now" : "it leads already");
     uint32_t i = 0;
     while (i < o->members_n && o->members[i].node != target->node) {
         i++;
     }
-    plan_rail(p, "member", i < o->members_n, "%s",
-              i < o->members_n ? "it has a copy of the shard" : "it has no copy of the shard");
+    plan_precondition(
+        p, "member", i < o->members_n, "%s",
+        i < o->members_n ? "it has a replica of the shard" : "it has no replica of the shard");
     if (i < o->members_n && target->node != admin->self->me->node) {
-        rails_of_member(p, admin, &v, &o->members[i]);
+        preconditions_of_member(p, admin, &v, &o->members[i]);
     }
     cover(p, &v, o, target->node);
     snprintf(p->effect, sizeof(p->effect),
              "%s leads shard %s instead of %s; writes wait a moment; nothing is lost", target->name,
              o->name, admin->self->me->name);
-    snprintf(p->undo, sizeof(p->undo), "clusterctl switchover %s --to %s", o->name,
+    snprintf(p->undo, sizeof(p->undo), "clusterctl shard lead %s --to %s", o->name,
              admin->self->me->name);
     p->message.shard = v.shard;
     p->message.from = (char *)(uintptr_t)admin->self->me->name;
@@ -135,8 +139,8 @@ static void wait(struct task *t, uint64_t now_ms)
     if (!moved && now_ms < w->give_up_ms) {
         return;
     }
-    const struct founding_node *leader =
-        ns != NULL ? founding_find_node(admin->self->founding, ns->leader) : NULL;
+    const struct layout_node *leader =
+        ns != NULL ? layout_find_node(admin->self->layout, ns->leader) : NULL;
     w->plan.message.pause_ms = now_ms - w->started_ms;
     list_remove(&t->link);
     if (moved && ns->leader == w->to) {
@@ -189,7 +193,7 @@ void switchover_start(struct request *r, const Mq__AdminSwitchover *a)
 {
     struct admin *admin = r->service->admin;
     struct node_shard *ns = shards_find(admin->shards, r->shard);
-    const struct founding_node *target = founding_find_name(admin->self->founding, a->to);
+    const struct layout_node *target = layout_find_name(admin->self->layout, a->to);
     struct plan p;
     if (target == NULL) {
         request_refuse(r, STATUS_NOT_FOUND, "no such node. What to do: clusterctl members");

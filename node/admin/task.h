@@ -19,7 +19,7 @@ struct admin {
     struct shards *shards;
     struct feed_table *feeds;
     struct cluster_config *cluster_config;
-    const struct founder *founder;
+    const struct bootstrap *bootstrap;
     /* its own */
     struct operations operations;
     struct assigner *assigner;

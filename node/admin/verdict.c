@@ -1,6 +1,6 @@
 #include "node/admin/verdict.h"
 
-#include "raft/rules/explain.h"
+#include "node/health/explain.h"
 #include "raft/rules/lag.h"
 
 _Static_assert(CANDIDATE_CHECKS <= 8, "struct verdict_view has room for them");
@@ -15,21 +15,27 @@ static char *text_of(const char *text)
     return (char *)(uintptr_t)text;
 }
 
+static Mq__Finding *fill_finding(const struct observation *o, const struct finding *from,
+                                 Mq__Finding *to)
+{
+    mq__finding__init(to);
+    to->id = text_of(from->id);
+    to->severity = from->severity;
+    to->feed = from->feed;
+    to->object = text_of(from->object);
+    to->since_ms = since(o, from->since_ms);
+    to->text = text_of(from->text);
+    to->next = text_of(from->next);
+    to->avoid = text_of(from->avoid);
+    return to;
+}
+
 static void fill_findings(struct verdict_view *v, const struct observation *o)
 {
     for (unsigned i = 0; i < v->verdict.findings.n; i++) {
-        const struct finding *from = &v->verdict.findings.items[i];
-        Mq__Finding *to = &v->findings[i];
-        mq__finding__init(to);
-        to->id = text_of(finding_name(from->kind));
-        to->severity = from->severity;
-        to->object = text_of(from->object);
-        to->since_ms = since(o, from->since_ms);
-        to->text = text_of(from->text);
-        to->next = text_of(from->next);
-        to->avoid = text_of(from->avoid);
-        v->finding_pointers[i] = to;
+        v->finding_pointers[i] = fill_finding(o, &v->verdict.findings.items[i], &v->findings[i]);
     }
+    v->message.mail = fill_finding(o, &v->verdict.mail, &v->mail);
     v->message.n_findings = v->verdict.findings.n;
     v->message.findings = v->finding_pointers;
     v->message.left_out = v->verdict.findings.left_out;
@@ -53,16 +59,19 @@ static void fill_sites(struct verdict_view *v, const struct observation *o)
     v->message.survives_nodes = from->nodes;
 }
 
-void verdict_view_fill(struct verdict_view *v, const struct observation *o)
+void verdict_view_fill(struct verdict_view *v, const struct observation *o, Mq__StatusView *view)
 {
     verdict_judge(o, &v->verdict);
+    verdict_judge_mail(view, &v->verdict);
+    view->verdict = &v->message;
     mq__verdict__init(&v->message);
     v->message.severity = v->verdict.findings.severity;
     v->message.headline = v->verdict.headline;
     v->message.survives = v->verdict.survives;
-    v->message.next = text_of(v->verdict.next);
-    v->message.avoid = text_of(v->verdict.avoid);
-    v->message.since_ms = since(o, v->verdict.since_ms);
+    v->message.cluster_severity = v->verdict.cluster_severity;
+    v->message.summary = v->verdict.summary;
+    v->message.summary_severity = v->verdict.summary_severity;
+    v->message.mail_told = v->verdict.mail_told;
     fill_findings(v, o);
     if (o->quorum) {
         fill_sites(v, o);

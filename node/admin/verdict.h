@@ -1,10 +1,10 @@
-/* Asks the rules (raft/rules) and turns their verdict into the messages of a status view. The node
+/* Asks the rules (node/health) and turns their verdict into the messages of a status view. The node
  * does that, so that every screen says the same words. */
 #ifndef MQ_NODE_VERDICT_H
 #define MQ_NODE_VERDICT_H
 
 #include "proto/api.pb-c.h"
-#include "raft/rules/verdict.h"
+#include "node/health/verdict.h"
 
 #define SENTENCE_SIZE 1200
 
@@ -12,7 +12,7 @@
 struct verdict_view {
     struct verdict verdict;
     Mq__Verdict message;
-    Mq__Finding findings[FINDINGS_MAX];
+    Mq__Finding findings[FINDINGS_MAX], mail;
     Mq__Finding *finding_pointers[FINDINGS_MAX];
     Mq__SiteLoss sites[NODES_MAX];
     Mq__SiteLoss *site_pointers[NODES_MAX];
@@ -26,10 +26,11 @@ struct verdict_view {
     char reasons[MEMBERS_MAX][8][200];
 };
 
-void verdict_view_fill(struct verdict_view *v, const struct observation *o);
+/* Judges the observation and the view that was built from it, and gives the view its verdict. */
+void verdict_view_fill(struct verdict_view *v, const struct observation *o, Mq__StatusView *view);
 void verdict_view_explain(struct verdict_view *v, const struct observation *o,
                           const struct observed_shard *s);
-/* lag_course and eta_ms of a copy whose lag is known. */
+/* lag_course and eta_ms of a replica whose lag is known. */
 void verdict_view_eta(Mq__ReplicaView *r, uint64_t limit_ms);
 
 #endif

@@ -1,21 +1,21 @@
-/* Compares all copies of all shards.
+/* Compares all replicas of all shards.
  *
  *   for each shard: a linearizable read confirms an index -> every replica tells its digest at that
- *   index, once it has applied that far -> raft/rules/copies.h says which copies are good
+ *   index, once it has applied that far -> node/health/replicas.h says which replicas are good
  *
- * With `deep` every replica also reads all pages of its newest checkpoint, and a copy replaces a
- * damaged one. A replica that does not answer is unknown, which is not ok. */
+ * With `deep` every replica also reads all pages of its newest checkpoint, and a snapshot replaces
+ * a damaged one. A replica that does not answer is unknown, which is not ok. */
 #include "node/admin/admin.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
-#include "raft/rules/copies.h"
+#include "node/health/replicas.h"
 
 #define TRIES 3
 
@@ -58,24 +58,24 @@ static bool damaged(const struct verify_row *r)
            (r->recomputed_known && memcmp(r->running, r->recomputed, sizeof(r->running)) != 0);
 }
 
-static void row_judge(struct verify_row *r, enum copy_verdict verdict)
+static void row_judge(struct verify_row *r, enum replica_verdict verdict)
 {
     bool deep = r->shard->owner->deep;
-    r->ok = verdict == COPY_SAME && (!deep || (r->recomputed_known && !damaged(r)));
-    r->disputed = verdict == COPY_DISPUTED && !damaged(r);
+    r->ok = verdict == REPLICA_SAME && (!deep || (r->recomputed_known && !damaged(r)));
+    r->disputed = verdict == REPLICA_DISPUTED && !damaged(r);
     if (r->broken) {
-        snprintf(r->text, sizeof(r->text), "pages of its store are damaged");
+        snprintf(r->text, sizeof(r->text), "pages of its database are damaged");
     } else if (damaged(r)) { /* also where the plain question had no answer */
         snprintf(r->text, sizeof(r->text),
                  "its rows do not give its digest at index %llu: the stored state is damaged",
                  (unsigned long long)r->checkpoint);
-    } else if (verdict == COPY_DIFFERS) {
+    } else if (verdict == REPLICA_DIFFERS) {
         snprintf(r->text, sizeof(r->text),
                  "its digest differs from most of those that answered, at index %llu",
                  (unsigned long long)r->shard->index);
     } else if (r->disputed) {
         snprintf(r->text, sizeof(r->text),
-                 "copies differ at index %llu, no digest has a majority: which is right is not "
+                 "replicas differ at index %llu, no digest has a majority: which is right is not "
                  "known",
                  (unsigned long long)r->shard->index);
     }
@@ -83,14 +83,14 @@ static void row_judge(struct verify_row *r, enum copy_verdict verdict)
 
 static void judge(struct verify_shard *s)
 {
-    struct copy_digest copies[MEMBERS_MAX];
-    enum copy_verdict verdicts[MEMBERS_MAX];
+    struct replica_digest replicas[MEMBERS_MAX];
+    enum replica_verdict verdicts[MEMBERS_MAX];
     for (uint32_t i = 0; i < s->rows_n; i++) {
-        copies[i] =
-            (struct copy_digest){.known = s->rows[i].known, .damaged = damaged(&s->rows[i])};
-        memcpy(copies[i].digest, s->rows[i].digest, sizeof(copies[i].digest));
+        replicas[i] =
+            (struct replica_digest){.known = s->rows[i].known, .damaged = damaged(&s->rows[i])};
+        memcpy(replicas[i].digest, s->rows[i].digest, sizeof(replicas[i].digest));
     }
-    copies_judge(copies, s->rows_n, verdicts);
+    replicas_judge(replicas, s->rows_n, verdicts);
     for (uint32_t i = 0; i < s->rows_n; i++) {
         row_judge(&s->rows[i], verdicts[i]);
     }
@@ -103,11 +103,11 @@ static void send_to(struct request *own, struct verify_row *row, uint64_t min_in
 static void on_repair_asked(struct request *own, const struct response *a)
 {
     (void)own;
-    (void)a; /* the state of the copy tells how it goes on */
+    (void)a; /* the state of the replica tells how it goes on */
 }
 
-/* A damaged copy is replaced only while another copy is whole. Otherwise a mistake in this program
- * that calls all copies damaged would remove the last one. */
+/* A damaged replica is replaced only while another replica is whole. Otherwise a mistake in this
+ * program that calls all replicas damaged would remove the last one. */
 static void repair(struct verify_shard *s)
 {
     Mq__QueryDigest digest = MQ__QUERY_DIGEST__INIT;
@@ -122,7 +122,7 @@ static void repair(struct verify_shard *s)
             damaged(row) ? ask(s->owner, s->id, &digest, on_repair_asked, NULL) : NULL;
         if (own != NULL) {
             size_t n = strlen(row->text);
-            snprintf(row->text + n, sizeof(row->text) - n, "; a copy replaces it now");
+            snprintf(row->text + n, sizeof(row->text) - n, "; a snapshot replaces it now");
             send_to(own, row, 0);
         }
     }
@@ -133,7 +133,7 @@ static uint64_t now_of(const struct verify *v)
     return v->request->service->self->loop->now_ms;
 }
 
-/* Copies that are done, and the nodes whose answers are missing, each once. */
+/* Replicas that are done, and the nodes whose answers are missing, each once. */
 static void progress(struct verify *v)
 {
     struct admin *admin = v->request->service->admin;
@@ -149,15 +149,15 @@ static void progress(struct verify *v)
         }
     }
     for (uint32_t i = 1, at = 0; i <= NODES_MAX && at < sizeof(waits); i++) {
-        const struct founding_node *f =
-            missing[i] ? founding_find_node(admin->self->founding, i) : NULL;
+        const struct layout_node *f = missing[i] ? layout_find_node(admin->self->layout, i) : NULL;
         int size =
             f != NULL ? snprintf(waits + at, sizeof(waits) - at, "%s%s", at > 0 ? " " : "", f->name)
                       : 0;
         at += size > 0 ? (uint32_t)size : 0;
     }
     operation_move(v->operation, now_of(v), done,
-                   v->deep ? "each copy reads all its pairs" : "each copy tells its digest", waits);
+                   v->deep ? "each replica reads all its rows" : "each replica tells its digest",
+                   waits);
 }
 
 static void answer(struct verify *v)
@@ -349,7 +349,7 @@ static void shard_begin(struct verify_shard *s)
 void verify_start(struct request *r, const Mq__AdminVerify *a)
 {
     struct admin *admin = r->service->admin;
-    const Mq__Founding *m = shards_founding(admin->shards);
+    const Mq__Layout *m = shards_layout(admin->shards);
     struct verify *v = calloc(1, sizeof(*v) + m->n_shards * sizeof(struct verify_shard));
     if (v == NULL) {
         request_refuse(r, STATUS_NO_MEMORY, NULL);
@@ -362,21 +362,21 @@ void verify_start(struct request *r, const Mq__AdminVerify *a)
         s->owner = v;
         s->id = m->shards[i]->shard;
         for (size_t k = 0; k < m->shards[i]->n_members; k++) {
-            const struct founding_node *f =
-                founding_find_node(admin->self->founding, m->shards[i]->members[k]->node);
+            const struct layout_node *f =
+                layout_find_node(admin->self->layout, m->shards[i]->members[k]->node);
             if (f != NULL && (f->role != ROLE_WITNESS || s->id == SHARD_DIRECTORY)) {
                 s->rows[s->rows_n].shard = s;
                 s->rows[s->rows_n++].node = f->node;
             }
         }
     }
-    uint64_t copies = 0;
+    uint64_t replicas = 0;
     for (uint32_t i = 0; i < v->shards_n; i++) {
-        copies += v->shards[i].rows_n;
+        replicas += v->shards[i].rows_n;
     }
     v->operation =
         operation_begin(&admin->operations, admin->self->loop->now_ms,
-                        a->deep ? OPERATION_VERIFY_DEEP : OPERATION_VERIFY, "all shards", copies);
+                        a->deep ? OPERATION_VERIFY_DEEP : OPERATION_VERIFY, "all shards", replicas);
     v->waiting = v->shards_n + 1;
     for (uint32_t i = 0; i < v->shards_n; i++) {
         if (v->shards[i].rows_n == 0) {

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "node/data/shards.h"
 #include "node/events.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 
 #define LOOK_MS 250u /* a busy directory applies all the time: one look in so long is enough */
@@ -145,7 +145,7 @@ static void look_done(struct job *j)
     if (c->look.status == OK) {
         cluster_config_take(c, (struct bytes){c->look.result.data, c->look.result.size});
     } else {
-        c->dirty = true; /* a copy replaces the state just now: look again */
+        c->dirty = true; /* a snapshot replaces the state just now: look again */
     }
 }
 

@@ -85,8 +85,8 @@ static void read_machine(char out[33])
     snprintf(out, 33, "%016" PRIx64 "%016" PRIx64, a, b);
 }
 
-/* A file system soon gives the number of a freed inode to another file. So a copy that replaces the
- * original may get the same number, but never the same time of birth. */
+/* A file system soon gives the number of a freed inode to another file. So a clone that replaces
+ * the original may get the same number, but never the same time of birth. */
 static enum status read_lock_file(struct data_directory *d, struct error *e)
 {
     struct statx st;
@@ -108,8 +108,8 @@ static void fill_identity(const struct data_directory *d, struct record_file *r)
     record_file_put(r, "format", "%u", DATA_FORMAT);
     uuid_format(&d->cluster, text);
     record_file_put(r, "cluster", "%s", text);
-    uuid_format(&d->founding, text);
-    record_file_put(r, "founding", "%s", text);
+    uuid_format(&d->bootstrap_id, text);
+    record_file_put(r, "bootstrap", "%s", text);
     record_file_put(r, "node", "%u", d->node);
     record_file_put(r, "name", "%s", d->name);
     record_file_put(r, "machine", "%s", d->machine);
@@ -117,7 +117,7 @@ static void fill_identity(const struct data_directory *d, struct record_file *r)
     if (d->born_ns != 0) {
         record_file_put(r, "inode_born_ns", "%" PRIu64, d->born_ns);
     }
-    record_file_put(r, "founded", "%d", d->founded ? 1 : 0);
+    record_file_put(r, "bootstrapped", "%d", d->bootstrapped ? 1 : 0);
     record_file_put(r, "disk", "%" PRIu64, d->disk_id);
     record_file_put(r, "joined", "%" PRIu64, d->joined);
     for (uint32_t i = 0; i < SHARDS_MAX; i++) {
@@ -132,7 +132,7 @@ static void fill_peers(const struct data_directory *d, struct record_file *r)
     record_file_init(r);
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         if (d->acquainted[i]) {
-            record_file_put(r, "founded", "%u", i);
+            record_file_put(r, "bootstrapped", "%u", i);
         }
     }
 }
@@ -166,8 +166,8 @@ static enum status compare_identity(struct data_directory *d, const struct recor
         *id = "MQ-DATA-CLUSTER";
         return error_set(
             e, STATUS_WRONG_CLUSTER,
-            "%s belongs to cluster %s, the founding file names another. What to do: use the "
-            "founding file of that cluster, or another data_directory",
+            "%s belongs to cluster %s, the bootstrap file names another. What to do: use the "
+            "bootstrap file of that cluster, or another data_directory",
             d->path, text);
     }
     if (!record_file_find_u64(r, "node", 0, &v) || v != d->node ||
@@ -179,22 +179,22 @@ static enum status compare_identity(struct data_directory *d, const struct recor
                          "its own data_directory",
                          d->path, text, v, d->name, d->node);
     }
-    if (!record_file_find(r, "founding", 0, text, sizeof(text)) || !uuid_parse(text, &u) ||
-        !uuid_equal(&u, &d->founding)) {
-        *id = "MQ-DATA-FOUNDING";
+    if (!record_file_find(r, "bootstrap", 0, text, sizeof(text)) || !uuid_parse(text, &u) ||
+        !uuid_equal(&u, &d->bootstrap_id)) {
+        *id = "MQ-DATA-BOOTSTRAP";
         return error_set(
             e, STATUS_WRONG_CLUSTER,
-            "%s comes from founding %s, the founding file is another one. What to do: use the "
-            "founding file that this cluster was made with",
+            "%s comes from bootstrap %s, the bootstrap file is another one. What to do: use the "
+            "bootstrap file that this cluster was made with",
             d->path, text);
     }
     bool machine =
         record_file_find(r, "machine", 0, text, sizeof(text)) && strcmp(text, d->machine) == 0;
     if (!machine || !same_lock_file(d, r)) {
-        *id = "MQ-DATA-COPY";
+        *id = "MQ-DATA-CLONE";
         return error_set(
             e, STATUS_WRONG_NODE,
-            "%s is a copy: its identity was written %s. A copied or restored state may have "
+            "%s is a clone: its identity was written %s. A copied or restored state may have "
             "forgotten votes and acknowledged writes. What to do: start from the original "
             "directory. If it is lost, this node needs clusterctl member replace",
             d->path, machine ? "in another directory" : "on another machine");
@@ -205,7 +205,7 @@ static enum status compare_identity(struct data_directory *d, const struct recor
 static void read_state(struct data_directory *d, const struct record_file *r)
 {
     uint64_t v;
-    d->founded = record_file_find_u64(r, "founded", 0, &v) && v == 1;
+    d->bootstrapped = record_file_find_u64(r, "bootstrapped", 0, &v) && v == 1;
     (void)record_file_find_u64(r, "disk", 0, &d->disk_id);
     (void)record_file_find_u64(r, "joined", 0, &d->joined);
     for (unsigned i = 0; record_file_find_u64(r, "born", i, &v); i++) {
@@ -233,7 +233,7 @@ static enum status load_identity(struct data_directory *d, const char **id, stru
         d->fresh = true;
         fill_identity(d, r);
         /* The identity names the inode of the lock file, so the lock file becomes durable first.
-         * Otherwise this directory would look like a copy after a power cut. */
+         * Otherwise this directory would look like a clone after a power cut. */
         s = disk_sync_dir(d->disk, d->path, "data_directory.lock");
         /* The directory is synced with the incarnation, a moment later. */
         s = s != OK ? s
@@ -259,7 +259,7 @@ static enum status load_peers(struct data_directory *d, const char **id, struct 
     }
     snprintf(path, sizeof(path), "%s/peers", d->path);
     enum status s = record_file_read(d->disk, path, r, e);
-    for (unsigned i = 0; s == OK && record_file_find_u64(r, "founded", i, &v); i++) {
+    for (unsigned i = 0; s == OK && record_file_find_u64(r, "bootstrapped", i, &v); i++) {
         if (v >= 1 && v <= NODES_MAX) {
             d->acquainted[v] = true;
         }
@@ -285,9 +285,9 @@ static enum status raise_incarnation(struct data_directory *d, struct random *ra
     if (s == OK) {
         (void)record_file_find_u64(r, "counter", 0, &d->incarnation);
         (void)record_file_find_u64(r, "nonce", 0, &d->previous_nonce);
-    } else if (s != STATUS_NOT_FOUND || d->founded) {
-        /* A founded node has this file. Without it a peer could not tell this life from an older
-         * one. */
+    } else if (s != STATUS_NOT_FOUND || d->bootstrapped) {
+        /* A bootstrapped node has this file. Without it a peer could not tell this life from an
+         * older one. */
         free(r);
         *id = "MQ-DATA-DAMAGED";
         return s == STATUS_NOT_FOUND
@@ -318,7 +318,7 @@ enum status data_directory_open(struct data_directory *d, const struct data_dire
     snprintf(d->name, sizeof(d->name), "%s", o->name);
     d->disk = o->disk;
     d->cluster = o->cluster;
-    d->founding = o->founding;
+    d->bootstrap_id = o->bootstrap_id;
     d->node = o->node;
     d->disk_id = random_u64(o->random) | 1;
     *out_message_id = "MQ-DATA-IO";

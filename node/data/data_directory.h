@@ -2,12 +2,12 @@
  * section 8, I1 I2 I4).
  *
  *   DATA/lock          held with flock() by the running process
- *   DATA/identity      cluster, founding, node, format, machine, inode and birth of the lock file;
- *                      founded or not; shards that were born here
+ *   DATA/identity      cluster, bootstrap, node, format, machine, inode and birth of the lock file;
+ *                      bootstrapped or not; shards that were born here
  *   DATA/incarnation   counter, nonce, nonce before: written durably at every start
- *   DATA/peers         founders that this node has seen founded. A node whose disk was replaced
- *                      learns from it that it was founded before
- *   DATA/layout        the newest nodes and shards (layout.h)
+ *   DATA/peers         first nodes that this node has seen bootstrapped. A node whose disk was
+ *                      replaced learns from it that it was bootstrapped before
+ *   DATA/layout        the newest nodes and shards (layout_watch.h)
  *   DATA/log/          raft/log            DATA/shards/<id>/  storage
  *
  * Opening blocks and runs before the loop. Each refusal says what to do; docs/messages.md has the
@@ -22,8 +22,8 @@
 #include "base/random.h"
 #include "node/data/record_file.h"
 
-/* 2: stores have places, sums and positions; 3: feature levels; 4: shares, authors, sealed logs;
- * 5: users that nobody had to assign, held deletions, stores heard by their own feed only;
+/* 2: stores have places, sums and positions; 3: feature levels; 4: allowances, authors, sealed
+ * logs; 5: users that nobody had to assign, held deletions, stores heard by their own feed only;
  * 6: homes, stores that have different messages under one UID, and users who end */
 #define DATA_FORMAT 6u
 
@@ -41,7 +41,7 @@ struct data_directory {
     struct disk *disk;
     int lock_fd;
     /* the node to which it belongs */
-    struct uuid cluster, founding;
+    struct uuid cluster, bootstrap_id;
     node_id node;
     char name[NAME_MAX_BYTES + 1];
     char machine[33]; /* a hash of the machine id */
@@ -49,11 +49,11 @@ struct data_directory {
     uint64_t born_ns; /* when it was born, ns since 1970; 0: this file system doesn't say */
     bool fresh;       /* made by this start */
     /* I1 */
-    bool founded;
+    bool bootstrapped;
     uint64_t disk_id;               /* random, drawn when the directory was made */
-    uint64_t joined;                /* FoundingNode.joined when it was founded */
-    bool born[SHARDS_MAX];          /* by shard id; larger ids are never founded here */
-    bool acquainted[NODES_MAX + 1]; /* founders that were seen founded */
+    uint64_t joined;                /* LayoutNode.joined when it was bootstrapped */
+    bool born[SHARDS_MAX];          /* by shard id; larger ids are never bootstrapped here */
+    bool acquainted[NODES_MAX + 1]; /* first nodes that were seen bootstrapped */
     /* I2 */
     uint64_t incarnation, nonce, previous_nonce;
     struct data_save *save;
@@ -66,12 +66,13 @@ struct data_directory_options {
     const char *path;
     struct disk *disk;
     struct random *random;
-    struct uuid cluster, founding;
+    struct uuid cluster, bootstrap_id;
     node_id node;
     const char *name;
 };
 
-/* message_id gets the id of the refusal. */
+/* message_id gets the id of the refusal. Errors: LOCKED, WRONG_CLUSTER, WRONG_NODE, WRONG_FORMAT,
+ * CORRUPT, NO_MEMORY, or a failure of the disk. */
 enum status data_directory_open(struct data_directory *d, const struct data_directory_options *o,
                                 const char **out_message_id, struct error *e);
 /* Writes identity and peers durably, in a job; calls saved() after the last change is durable. */

@@ -16,12 +16,12 @@ void feed_table_deinit(struct feed_table *t)
     t->n = 0;
 }
 
-static bool troubles_ok(const Mq__FeedStatus *s)
+static bool problems_ok(const Mq__FeedStatus *s)
 {
-    bool ok = s->n_troubles <= FEED_TROUBLES_MAX;
-    for (size_t i = 0; ok && i < s->n_troubles; i++) {
-        ok = s->troubles[i]->n_names <= TROUBLE_NAMES_MAX &&
-             s->troubles[i]->n_numbers <= TROUBLE_NUMBERS_MAX;
+    bool ok = s->n_problems <= FEED_PROBLEMS_MAX;
+    for (size_t i = 0; ok && i < s->n_problems; i++) {
+        ok = s->problems[i]->n_names <= PROBLEM_NAMES_MAX &&
+             s->problems[i]->n_numbers <= PROBLEM_NUMBERS_MAX;
     }
     return ok;
 }
@@ -31,7 +31,7 @@ static bool status_ok(const Mq__FeedStatus *s)
     size_t host = strlen(s->host), store = strlen(s->store);
     return host > 0 && host <= FEED_STORE_BYTES_MAX && store > 0 && store <= FEED_STORE_BYTES_MAX &&
            strlen(s->site) <= NAME_MAX_BYTES && strlen(s->version) <= NAME_MAX_BYTES &&
-           troubles_ok(s) && unknown_fields_ok(&s->base);
+           problems_ok(s) && unknown_fields_ok(&s->base);
 }
 
 uint64_t feed_word_age_ms(const struct feed_word *w, uint64_t now_ms)
@@ -50,8 +50,8 @@ static struct feed_word *find(struct feed_table *t, const Mq__FeedStatus *s)
     return NULL;
 }
 
-/* A free place, or the place of the feed that is silent longest. NULL: no feed is silent. */
-static struct feed_word *place(struct feed_table *t, uint64_t now_ms)
+/* A free slot, or the slot of the feed that is silent longest. NULL: no feed is silent. */
+static struct feed_word *free_slot(struct feed_table *t, uint64_t now_ms)
 {
     struct feed_word *oldest = NULL;
     if (t->n < FEEDS_MAX) {
@@ -82,7 +82,7 @@ enum status feed_table_put(struct feed_table *t, struct bytes status, const char
         result = STATUS_OLD;
     }
     if (result == OK && w == NULL) {
-        w = age_ms < FEED_FORGET_MS ? place(t, now_ms) : NULL;
+        w = age_ms < FEED_FORGET_MS ? free_slot(t, now_ms) : NULL;
         result = w == NULL ? STATUS_FULL : OK;
     }
     if (result != OK) {

@@ -3,7 +3,7 @@
  * the feed or its site is gone.
  *
  * Bounds: FEEDS_MAX feeds (host, store) of FEED_STATUS_BYTES_MAX each. One more feed takes the
- * place of the feed that is silent longest, if that is over FEED_SILENT_MS; otherwise it is refused
+ * slot of the feed that is silent longest, if that is over FEED_SILENT_MS; otherwise it is refused
  * FULL. A feed that is silent for FEED_FORGET_MS is forgotten. */
 #ifndef MQ_NODE_FEED_TABLE_H
 #define MQ_NODE_FEED_TABLE_H
@@ -11,12 +11,12 @@
 #include "base/buffer.h"
 #include "base/identity.h"
 #include "proto/api.pb-c.h"
+#include "proto/states.h"
 
 #define FEEDS_MAX             128u
 #define FEED_STATUS_BYTES_MAX (16u * 1024u)
 #define FEED_STORE_BYTES_MAX  255u
-#define FEED_TROUBLES_MAX     16u
-#define FEED_SILENT_MS        15000u
+#define FEED_PROBLEMS_MAX     16u
 #define FEED_FORGET_MS        (24ull * 3600 * 1000)
 
 struct feed_word {

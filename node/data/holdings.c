@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/must.h"
-#include "base/share.h"
+#include "base/allowance.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "proto/frame.h"
 
@@ -26,7 +26,7 @@ static struct holding *site_of(struct shard_holdings *s, const char *site)
         }
     }
     if (s->n + 1 >= HOLDINGS_SITES_MAX && site[0] != '\0') {
-        return site_of(s, ""); /* the last place takes all further sites */
+        return site_of(s, ""); /* the last slot takes all further sites */
     }
     must(s->n < HOLDINGS_SITES_MAX);
     struct holding *h = &s->sites[s->n++];
@@ -152,7 +152,7 @@ const struct shard_holdings *holdings_of(const struct holdings *h, shard_id shar
 Mq__FullTable *holdings_full(const struct holdings *h, shard_id shard, Mq__FullTable *out)
 {
     const struct shard_holdings *s = holdings_of(h, shard);
-    if (s == NULL || s->full.table == SHARE_NONE) {
+    if (s == NULL || s->full.table == ALLOWANCE_NONE) {
         return NULL;
     }
     mq__full_table__init(out);

@@ -23,8 +23,8 @@ struct holding {                   /* the stores of one site in one shard */
     uint64_t messages, bytes, sole_messages, sole_bytes, missing_messages, missing_bytes;
 };
 
-struct full_table { /* a table in which one holder has all of its share; table 0: none is full */
-    uint32_t table; /* base/share.h */
+struct full_table { /* a table in which an allowance is used up; table 0: none is full */
+    uint32_t table; /* base/allowance.h */
     uint64_t used, max, held;
     char holder[NAME_MAX_BYTES + 1];
 };

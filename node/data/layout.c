@@ -1,258 +1,315 @@
+/* Reading and checking the bootstrap file, and the rule that says when a node bootstraps. Every
+ * field is bounded here, because later code copies names into fixed buffers. */
 #include "node/data/layout.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "base/log_line.h"
+#include "base/address.h"
+#include "base/disk.h"
 #include "node/config.h"
-#include "node/data/data_directory.h"
-#include "node/data/shards.h"
-#include "node/events.h"
-#include "node/loop.h"
-#include "node/self.h"
-#include "proto/api.pb-c.h"
-#include "proto/seal.h"
 #include "proto/unpack.h"
 
-#define FILE_NAME     "layout"
-#define LOOK_MS       100u
-#define SAVE_AGAIN_MS 5000u
-
-/* ---- the file ---- */
-
-enum status layout_load(const struct config *c, struct founding *out_f, struct error *e)
+static bool name_ok(const char *name)
 {
-    char path[CONFIG_PATH_MAX + sizeof(FILE_NAME) + 1];
-    struct founding saved;
-    struct error unused = {0};
-    snprintf(path, sizeof(path), "%s/" FILE_NAME, c->data_directory);
-    enum status s = founding_load(c->founding, out_f, e);
-    if (s == OK && founding_load(path, &saved, &unused) == OK) {
-        bool newer =
-            uuid_equal(&saved.id, &out_f->id) && saved.message->version > out_f->message->version;
-        founding_deinit(newer ? out_f : &saved);
-        if (newer) {
-            *out_f = saved;
+    size_t n = strlen(name);
+    return n > 0 && n <= NAME_MAX_BYTES &&
+           strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.") == n;
+}
+
+static enum status check_nodes(const Mq__Layout *m, struct error *e)
+{
+    char host[128], port[8];
+    if (m->n_nodes == 0 || m->n_nodes > NODES_MAX) {
+        return error_set(e, STATUS_INVALID, "it names %zu nodes, 1 to %d are possible", m->n_nodes,
+                         NODES_MAX);
+    }
+    for (size_t i = 0; i < m->n_nodes; i++) {
+        const Mq__LayoutNode *n = m->nodes[i];
+        if (n->node == 0 || n->node > NODES_MAX || !name_ok(n->name) || !name_ok(n->site) ||
+            n->role > ROLE_STANDBY || n->maintenance > MAINTENANCE_LEAVES ||
+            strlen(n->address) >= sizeof(((struct layout_node *)0)->address) ||
+            !address_split(n->address, host, sizeof(host), port, sizeof(port))) {
+            return error_set(e, STATUS_INVALID,
+                             "node %zu has an impossible id, name, site, role or address", i + 1);
         }
+        for (size_t j = 0; j < i; j++) {
+            if (m->nodes[j]->node == n->node || strcmp(m->nodes[j]->name, n->name) == 0) {
+                return error_set(e, STATUS_INVALID, "node %s is named twice", n->name);
+            }
+        }
+    }
+    return OK;
+}
+
+static enum status check_shard(const Mq__Layout *m, const Mq__LayoutShard *s, struct error *e)
+{
+    if (s->shard >= SHARDS_MAX || !name_ok(s->name) || s->epoch_number == 0 || s->epoch_id == 0 ||
+        (s->seed != NULL && s->seed->digest.len != 16)) {
+        return error_set(e, STATUS_INVALID, "shard %u has an impossible id, name or epoch",
+                         s->shard);
+    }
+    if (s->n_members == 0 || s->n_members > MEMBERS_MAX || s->n_preference > NODES_MAX) {
+        return error_set(e, STATUS_INVALID, "shard %s has %zu members, 1 to %d are possible",
+                         s->name, s->n_members, MEMBERS_MAX);
+    }
+    for (size_t i = 0; i < s->n_preference; i++) {
+        if (!name_ok(s->preference[i])) {
+            return error_set(e, STATUS_INVALID, "shard %s prefers an impossible site", s->name);
+        }
+    }
+    for (size_t i = 0; i < s->n_members; i++) {
+        if (layout_node(m, s->members[i]->node) == NULL || s->members[i]->replica == 0) {
+            return error_set(e, STATUS_INVALID,
+                             "shard %s has a member that is no node, or without replica id",
+                             s->name);
+        }
+        for (size_t j = 0; j < i; j++) {
+            if (s->members[j]->node == s->members[i]->node ||
+                s->members[j]->replica == s->members[i]->replica) {
+                return error_set(e, STATUS_INVALID, "shard %s names a member twice", s->name);
+            }
+        }
+    }
+    return OK;
+}
+
+enum status layout_check(const Mq__Layout *m, struct error *e)
+{
+    if (m->cluster_id.len != 16 || m->bootstrap_id.len != 16 || !name_ok(m->cluster_name)) {
+        return error_set(e, STATUS_INVALID, "it has no cluster id, bootstrap id or name");
+    }
+    enum status s = check_nodes(m, e);
+    bool directory = false;
+    if (s == OK && (m->n_shards == 0 || m->n_shards > SHARDS_MAX)) {
+        s = error_set(e, STATUS_INVALID, "it names %zu shards, 1 to %d are possible", m->n_shards,
+                      SHARDS_MAX);
+    }
+    for (size_t i = 0; s == OK && i < m->n_shards; i++) {
+        s = check_shard(m, m->shards[i], e);
+        directory = directory || m->shards[i]->shard == SHARD_DIRECTORY;
+        for (size_t j = 0; s == OK && j < i; j++) {
+            if (m->shards[j]->shard == m->shards[i]->shard) {
+                s = error_set(e, STATUS_INVALID, "shard %u is named twice", m->shards[i]->shard);
+            }
+        }
+    }
+    return s == OK && !directory ? error_set(e, STATUS_INVALID, "it has no directory (shard 0)")
+                                 : s;
+}
+
+/* True when the name is that of a witness, or of no node and of a former witness. */
+static bool names_witness(const Mq__Layout *m, const char *name)
+{
+    for (size_t i = 0; i < m->n_nodes; i++) {
+        if (strcmp(m->nodes[i]->name, name) == 0) {
+            return m->nodes[i]->role == ROLE_WITNESS;
+        }
+    }
+    for (size_t i = 0; i < m->n_former_witnesses; i++) {
+        if (strcmp(m->former_witnesses[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The certificate of a witness must never count as that of a data node, which may fetch
+ * snapshots. */
+enum status layout_check_next(const Mq__Layout *before, const Mq__Layout *m, struct error *e)
+{
+    if (!binary_equal(before->cluster_id, m->cluster_id) ||
+        !binary_equal(before->bootstrap_id, m->bootstrap_id) ||
+        !binary_equal(before->restored_from, m->restored_from) || before->log_key != m->log_key) {
+        return error_set(e, STATUS_INVALID, "the layout is that of another cluster");
+    }
+    for (size_t i = 0; i < before->n_nodes + before->n_former_witnesses; i++) {
+        const char *name = i < before->n_nodes ? before->nodes[i]->name
+                                               : before->former_witnesses[i - before->n_nodes];
+        if (names_witness(before, name) && !names_witness(m, name)) {
+            return error_set(e, STATUS_INVALID, "%s was a witness. Give the new node another name",
+                             name);
+        }
+    }
+    return layout_check(m, e);
+}
+
+enum status layout_init(struct layout *f, Mq__Layout *m, struct error *e)
+{
+    memset(f, 0, sizeof(*f));
+    enum status s = layout_check(m, e);
+    if (s != OK) {
+        return s;
+    }
+    f->encoded = pack_block(&m->base);
+    if (f->encoded == NULL) {
+        return error_set(e, STATUS_NO_MEMORY, "out of memory");
+    }
+    memcpy(f->cluster.bytes, m->cluster_id.data, 16);
+    memcpy(f->id.bytes, m->bootstrap_id.data, 16);
+    snprintf(f->cluster_name, sizeof(f->cluster_name), "%s", m->cluster_name);
+    f->nodes_n = (uint32_t)m->n_nodes;
+    for (uint32_t i = 0; i < f->nodes_n; i++) {
+        struct layout_node *n = &f->nodes[i];
+        n->node = m->nodes[i]->node;
+        n->role = (enum node_role)m->nodes[i]->role;
+        n->joined = m->nodes[i]->joined;
+        n->disk = m->nodes[i]->disk;
+        n->issued_ms = m->nodes[i]->issued_ms;
+        n->joining = m->nodes[i]->joining;
+        snprintf(n->name, sizeof(n->name), "%s", m->nodes[i]->name);
+        snprintf(n->site, sizeof(n->site), "%s", m->nodes[i]->site);
+        snprintf(n->address, sizeof(n->address), "%s", m->nodes[i]->address);
+    }
+    f->message = m;
+    return OK;
+}
+
+enum status layout_load(const char *file, struct layout *out_f, struct error *e)
+{
+    uint8_t *data;
+    size_t size;
+    enum status s = disk_read_file(&disk_posix, file, &data, &size);
+    if (s != OK) {
+        return error_set(e, s, "bootstrap file %s: %s. What to do: clusterctl init makes it", file,
+                         status_text(s));
+    }
+    Mq__Layout *m = size > 0 ? mq__layout__unpack(NULL, size, data) : NULL;
+    free(data);
+    if (m == NULL) {
+        return error_set(
+            e, STATUS_MALFORMED,
+            "bootstrap file %s is no bootstrap file. What to do: clusterctl init makes it", file);
+    }
+    s = layout_init(out_f, m, e);
+    if (s != OK) {
+        error_prefix(e, "bootstrap file %s", file);
+        mq__layout__free_unpacked(m, NULL);
     }
     return s;
 }
 
-static void save_work(struct job *j)
+void layout_deinit(struct layout *f)
 {
-    struct layout *l = container_of(j, struct layout, save);
-    const struct data_directory *d = l->self->data;
-    l->save_status = disk_replace_file(d->disk, d->path, FILE_NAME, l->saving->data,
-                                       l->saving->size, "layout.file", "layout.directory");
-}
-
-static void save(struct layout *l);
-
-static void save_done(struct job *j)
-{
-    struct layout *l = container_of(j, struct layout, save);
-    if (l->save_status != OK) {
-        log_warn("event=layout.not_saved status=%s", status_name(l->save_status));
-        l->save_after_ms = l->self->loop->now_ms + SAVE_AGAIN_MS;
-        l->unsaved = l->unsaved != NULL ? l->unsaved : block_ref(l->saving);
+    if (f->message != NULL) {
+        mq__layout__free_unpacked(f->message, NULL);
     }
-    block_unref(l->saving);
-    l->saving = NULL;
-    save(l);
+    block_unref(f->encoded);
+    memset(f, 0, sizeof(*f));
 }
 
-static void save(struct layout *l)
+const struct layout_node *layout_find_node(const struct layout *f, node_id node)
 {
-    if (l->unsaved != NULL && l->saving == NULL && l->self->loop->now_ms >= l->save_after_ms) {
-        l->saving = l->unsaved;
-        l->unsaved = NULL;
-        l->save = (struct job){.work = save_work, .done = save_done};
-        executor_submit(executor_threads_executor(l->self->loop->threads), LANE_SYNC, &l->save);
-    }
-}
-
-void layout_deinit(struct layout *l)
-{
-    block_unref(l->unsaved);
-    if (!l->looking) { /* else a thread hangs and still writes into it */
-        buffer_deinit(&l->look.result);
-    }
-}
-
-/* ---- signatures ---- */
-
-bool layout_signs(const struct self *self)
-{
-    return self->seal != NULL && self->founding->message->log_key != 0;
-}
-
-static struct block *signed_part(Mq__Founding m)
-{
-    m.signature.len = 0;
-    return pack_block(&m.base);
-}
-
-struct block *layout_command(const struct self *self, const Mq__Founding *next)
-{
-    uint8_t signature[SEAL_SIGNATURE_SIZE];
-    Mq__Founding m = *next;
-    Mq__Command command = MQ__COMMAND__INIT;
-    command.body_case = MQ__COMMAND__BODY_FOUNDING;
-    command.founding = &m;
-    if (layout_signs(self) && m.version != 0) {
-        struct block *b = signed_part(m);
-        bool done = b != NULL &&
-                    seal_sign(self->seal, m.log_key, (struct bytes){b->data, b->size}, signature);
-        block_unref(b);
-        if (!done) {
-            return NULL;
-        }
-        m.signature = (ProtobufCBinaryData){sizeof(signature), signature};
-    }
-    return pack_block(&command.base);
-}
-
-static enum status check_signature(const struct self *self, const Mq__Founding *m, struct error *e)
-{
-    struct block *b = signed_part(*m);
-    bool good = !layout_signs(self) ||
-                (b != NULL && seal_verify(self->seal, m->log_key, (struct bytes){b->data, b->size},
-                                          (struct bytes){m->signature.data, m->signature.len}));
-    block_unref(b);
-    return good ? OK : error_set(e, STATUS_DENIED, "no data node has signed it");
-}
-
-/* ---- a new layout ---- */
-
-/* Takes next. */
-static void put_in_force(struct layout *l, struct founding *next)
-{
-    struct self *self = l->self;
-    const struct founding_node *me = founding_find_name(next, self->me->name);
-    char key[32];
-    block_unref(l->unsaved);
-    l->unsaved = block_ref(next->encoded);
-    save(l);
-    if (me == NULL || me->node != self->me->node ||
-        (self->data->founded && me->joined > self->data->joined)) {
-        self_fail(self, STATUS_WRONG_NODE, "MQ-NODE-REMOVED", FOUNDING_REMOVED_TEXT);
-        founding_deinit(next);
-        return;
-    }
-    struct founding before = *self->founding;
-    *self->founding = *next;
-    self->me = founding_find_node(self->founding, me->node);
-    snprintf(key, sizeof(key), "layout/%llu", (unsigned long long)next->message->version);
-    log_info("event=layout.taken version=%llu reason=\"%.200s\"",
-             (unsigned long long)next->message->version, next->message->reason);
-    events_add(self->events, "MQ-EVENT-LAYOUT", EVENT_BLUE, next->cluster_name, key, "%.200s",
-               next->message->reason);
-    l->changed(l->arg, &before);
-    founding_deinit(&before);
-}
-
-/* Takes m. */
-static void offer(struct layout *l, Mq__Founding *m)
-{
-    const Mq__Founding *now = l->self->founding->message;
-    struct founding next;
-    struct error e = {0};
-    if (m->version > now->version && !l->self->stopping && !l->self->failed) {
-        if (founding_check_next(now, m, &e) == OK && check_signature(l->self, m, &e) == OK &&
-            founding_init(&next, m, &e) == OK) {
-            put_in_force(l, &next);
-            return;
-        }
-        if (l->refused_version != m->version) {
-            l->refused_version = m->version;
-            log_error("event=layout.refused version=%llu text=\"%s\"",
-                      (unsigned long long)m->version, e.text);
+    for (uint32_t i = 0; i < f->nodes_n; i++) {
+        if (f->nodes[i].node == node) {
+            return &f->nodes[i];
         }
     }
-    mq__founding__free_unpacked(m, NULL);
+    return NULL;
 }
 
-enum status layout_receive(struct layout *l, struct bytes encoded)
+const struct layout_node *layout_find_name(const struct layout *f, const char *name)
 {
-    Mq__Founding *m = unpack(&mq__founding__descriptor, NULL, encoded, FIELDS_LONG_MAX);
-    if (m == NULL) {
-        return STATUS_MALFORMED;
+    for (uint32_t i = 0; i < f->nodes_n; i++) {
+        if (strcmp(f->nodes[i].name, name) == 0) {
+            return &f->nodes[i];
+        }
     }
-    offer(l, m);
+    return NULL;
+}
+
+/* The place of the node's site in the preference; then come drained nodes, witnesses, and
+ * nodes that lose their vote. */
+static uint32_t rank_of(const Mq__LayoutShard *shard, const Mq__LayoutNode *n)
+{
+    uint32_t rank = 0;
+    while (rank < shard->n_preference && strcmp(shard->preference[rank], n->site) != 0) {
+        rank++;
+    }
+    return rank + (n->maintenance >= MAINTENANCE_SUSPENDED ? 1500
+                   : n->role == ROLE_WITNESS               ? 1000
+                   : n->maintenance == MAINTENANCE_DRAINED ? 500
+                                                           : 0);
+}
+
+enum status layout_shard_options(const Mq__Layout *m, const Mq__LayoutShard *shard, node_id node,
+                                 struct shard_options *out_o)
+{
+    struct shard_options o;
+    memset(&o, 0, sizeof(o));
+    o.shard = shard->shard;
+    snprintf(o.name, sizeof(o.name), "%s", shard->name);
+    o.epoch = (struct epoch){.number = shard->epoch_number, .id = shard->epoch_id};
+    o.joins = shard->changed;
+    o.cross_site = !shard->majority_only;
+    if (shard->seed != NULL && !o.joins) {
+        o.seed_index = shard->seed->index;
+        o.seed_term = shard->seed->term;
+    }
+    for (size_t i = 0; i < shard->n_members; i++) {
+        const Mq__LayoutNode *n = layout_node(m, shard->members[i]->node);
+        struct shard_member *member = &o.members[o.members_n++];
+        member->replica = shard->members[i]->replica;
+        member->node = n->node;
+        member->role = (enum node_role)n->role;
+        snprintf(member->site, sizeof(member->site), "%s", n->site);
+        member->maintenance = (enum maintenance)n->maintenance;
+        member->rank = rank_of(shard, n);
+        if (n->node == node) {
+            o.replica = member->replica;
+        }
+    }
+    if (o.replica == 0) {
+        return STATUS_NOT_FOUND;
+    }
+    *out_o = o;
     return OK;
 }
 
-/* ---- the directory ---- */
-
-static void submit_done(struct shard_submit *q)
+static enum bootstrap_verdict must_be_replaced(const char *name, char *text, size_t text_size)
 {
-    struct layout *l = container_of(q, struct layout, submit);
-    block_unref(q->result);
-    log_info("event=founding.submitted outcome=%d status=%s index=%llu", (int)q->outcome,
-             status_name(q->status), (unsigned long long)q->index);
-    l->submitting = false;
+    snprintf(text, text_size,
+             "this node had data before, and its data directory is empty. What to do: mount the "
+             "old one, or run clusterctl member replace %s --confirm %s --reason 'empty disk'",
+             name, name);
+    return BOOTSTRAP_REPLACED;
 }
 
-static void submit_founding(struct layout *l)
+enum bootstrap_verdict bootstrap_decide(const struct layout *f, node_id self, uint64_t disk,
+                                        const struct bootstrap_greeting *greetings, char *text,
+                                        size_t text_size)
 {
-    struct block *b = layout_command(l->self, l->self->founding->message);
-    if (b != NULL) {
-        l->submitting = true;
-        l->submit = (struct shard_submit){
-            .command = {b->data, b->size}, .deadline_ms = UINT64_MAX, .done = submit_done};
-        shard_submit(l->shards->by_id[SHARD_DIRECTORY].shard, &l->submit);
-        block_unref(b);
-        loop_again(l->self->loop);
+    const struct layout_node *me = layout_find_node(f, self);
+    if (me->joined != 0) {
+        snprintf(text, text_size, "waiting until the cluster admits it");
+        return me->disk == 0      ? BOOTSTRAP_WAIT
+               : me->disk == disk ? BOOTSTRAP_BEGIN
+                                  : must_be_replaced(me->name, text, text_size);
     }
-}
-
-/* The directory is empty, or comes from a backup. Its first leader submits the founding file. */
-static void found_directory(struct layout *l)
-{
-    struct shard_view v;
-    shard_get_view(l->shards->by_id[SHARD_DIRECTORY].shard, clock_monotonic_ms(&clock_system), &v);
-    l->current = false;
-    if (!l->submitting && v.own_term_committed && v.committed_index >= v.commit_index) {
-        submit_founding(l);
+    if (f->message != NULL && f->message->version != 0) {
+        return must_be_replaced(me->name, text, text_size);
     }
-}
-
-static void look_done(struct job *j)
-{
-    struct layout *l = container_of(j, struct layout, look.job);
-    const Mq__Founding *ours = l->self->founding->message;
-    Mq__QueryResult *r = l->look.status != OK ? NULL
-                                              : mq__query_result__unpack(NULL, l->look.result.size,
-                                                                         l->look.result.data);
-    Mq__Founding *m = r != NULL ? r->founding : NULL;
-    l->looking = false;
-    if (r == NULL && l->look.status != STATUS_NOT_FOUND) {
-        l->current = false;
-    } else if (m == NULL || binary_equal(m->cluster_id, ours->restored_from)) {
-        found_directory(l);
-    } else if (!binary_equal(m->cluster_id, ours->cluster_id)) {
-        self_fail(l->self, STATUS_WRONG_CLUSTER, "MQ-FOUND-MISMATCH",
-                  "the directory holds the founding record of another cluster");
-    } else {
-        r->founding = NULL;
-        offer(l, m);
-        shards_recorded(l->shards);
+    int used = snprintf(text, text_size, "waiting for the first greeting of");
+    uint32_t missing = 0;
+    for (uint32_t i = 0; i < f->nodes_n; i++) {
+        const struct bootstrap_greeting *g = &greetings[i];
+        if (f->nodes[i].node == self) {
+            continue;
+        }
+        if (g->heard && g->knows_us) {
+            return must_be_replaced(me->name, text, text_size);
+        }
+        if (!g->heard) {
+            missing++;
+            if (used > 0 && (size_t)used < text_size) {
+                used += snprintf(text + used, text_size - (size_t)used, " %s", f->nodes[i].name);
+            }
+        }
     }
-    mq__query_result__free_unpacked(r, NULL);
-}
-
-void layout_tick(struct layout *l, uint64_t now_ms)
-{
-    static const uint8_t query[] = {10 << 3 | 2, 0}; /* mq.Query{founding: {}} */
-    struct node_shard *directory = shards_find(l->shards, SHARD_DIRECTORY);
-    save(l);
-    if (l->current || l->looking || now_ms - l->looked_ms < LOOK_MS || directory == NULL ||
-        l->self->stopping) {
-        return;
+    if (missing > 0) {
+        return BOOTSTRAP_WAIT;
     }
-    l->current = l->looking = true;
-    l->looked_ms = now_ms;
-    l->look.replica = directory->replica;
-    l->look.query = (struct bytes){query, sizeof(query)};
-    look_start(&l->look, l->self->loop, LANE_READ, look_done);
+    snprintf(text, text_size, "all %u first nodes have greeted", f->nodes_n);
+    return BOOTSTRAP_BEGIN;
 }

@@ -1,7 +1,7 @@
 #include "node/data/look.h"
 
 #include "node/data/replica.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "proto/frame.h"
 
 static void work(struct job *j)

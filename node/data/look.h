@@ -1,4 +1,4 @@
-/* One look into a replica of this node: a query on a read thread, or a scrub of the whole store. It
+/* One look into a replica of this node: a query on a read thread, or a scrub of the whole db. It
  * is a request: done() is called once, on the loop. */
 #ifndef MQ_NODE_LOOK_H
 #define MQ_NODE_LOOK_H

@@ -27,7 +27,7 @@ bool record_file_find(const struct record_file *r, const char *key, unsigned n, 
                       size_t size);
 bool record_file_find_u64(const struct record_file *r, const char *key, unsigned n,
                           uint64_t *out_value);
-/* NOT_FOUND, IO, CORRUPT (with what to do). */
+/* NOT_FOUND, IO, CORRUPT (with what to do). Writing fails with TOO_BIG, NO_SPACE or IO. */
 enum status record_file_read(struct disk *d, const char *path, struct record_file *out_r,
                              struct error *e);
 enum status record_file_write(struct disk *d, const char *directory, const char *name,

@@ -1,7 +1,7 @@
-/* One data replica: raft/'s table on one side, a store on the other.
+/* One data replica: raft/'s table on one side, a db on the other.
  *
- * The replica holds one reference to the open store, under a lock. Each query, checkpoint and copy
- * takes a reference of its own and finishes on the store that it began with. So close() and open()
+ * The replica holds one reference to the open db, under a lock. Each query, checkpoint and snapshot
+ * takes a reference of its own and finishes on the db that it began with. So close() and open()
  * of another environment never wait for them.
  *
  * open() answers BUSY if somebody still reads the same environment from an earlier open(), because
@@ -23,10 +23,10 @@
 #include "proto/batch.h"
 #include "proto/seal.h"
 #include "storage/checkpoint.h"
-#include "storage/copy.h"
+#include "storage/snapshot.h"
 #include "storage/query.h"
 #include "storage/scrub.h"
-#include "storage/store.h"
+#include "storage/db.h"
 
 #define REPLICA_PATH_MAX 3500u
 
@@ -42,18 +42,18 @@ struct replica {
     struct replica_options options;
     char directory[REPLICA_PATH_MAX]; /* <data>/shards/<shard> */
     struct lock lock;
-    struct store *store; /* NULL while closed */
+    struct db *db; /* NULL while closed */
     struct list used;
     atomic_bool stopping, damaged;
     bool inspected; /* only the thread that inspects touches it */
 };
 
 struct sm_checkpoint {
-    struct store *store;
+    struct db *db;
     struct checkpoint *checkpoint;
 };
-struct sm_copy {
-    struct copy *copy;
+struct sm_snapshot {
+    struct snapshot *snapshot;
 };
 struct sm_install {
     struct in_use *use;
@@ -67,21 +67,21 @@ static void path_of(const struct replica *r, const struct uuid *environment, cha
     snprintf(out, size, "%s/%s", r->directory, name);
 }
 
-static struct store_options options_of(struct replica *r, const char *directory)
+static struct db_options options_of(struct replica *r, const char *directory)
 {
-    return (struct store_options){.directory = directory,
-                                  .disk = r->options.disk,
-                                  .shard = r->options.shard,
-                                  .map_bytes = r->options.map_bytes,
-                                  .reserve_bytes = r->options.reserve_bytes,
-                                  .pin_growth_bytes = r->options.pin_growth_bytes};
+    return (struct db_options){.directory = directory,
+                               .disk = r->options.disk,
+                               .shard = r->options.shard,
+                               .map_bytes = r->options.map_bytes,
+                               .reserve_bytes = r->options.reserve_bytes,
+                               .pin_growth_bytes = r->options.pin_growth_bytes};
 }
 
-/* A reference to the open store, or NULL. */
-static struct store *current(struct replica *r)
+/* A reference to the open db, or NULL. */
+static struct db *current(struct replica *r)
 {
     lock_take(&r->lock);
-    struct store *s = r->store == NULL ? NULL : store_ref(r->store);
+    struct db *s = r->db == NULL ? NULL : db_ref(r->db);
     lock_give(&r->lock);
     return s;
 }
@@ -149,8 +149,8 @@ static enum status on_create(void *sm, const struct epoch *epoch, struct uuid *o
     }
     struct uuid environment = draw(r);
     path_of(r, &environment, path, sizeof(path));
-    struct store_options o = options_of(r, path);
-    enum status s = store_create(&o, &environment, epoch, e);
+    struct db_options o = options_of(r, path);
+    enum status s = db_create(&o, &environment, epoch, e);
     if (s == OK) {
         *out_environment = environment;
     }
@@ -173,13 +173,13 @@ static void fill(struct sm_descriptor *out, const struct checkpoint_descriptor *
     digest_encode(d->digest, out->digest);
 }
 
-static void close_store(struct replica *r)
+static void close_db(struct replica *r)
 {
     lock_take(&r->lock);
-    struct store *s = r->store;
-    r->store = NULL;
+    struct db *s = r->db;
+    r->db = NULL;
     lock_give(&r->lock);
-    store_close(s);
+    db_close(s);
 }
 
 /* Removes a directory that neither the log's record nor this process needs. */
@@ -208,24 +208,24 @@ static enum status on_open(void *sm, const struct uuid *environment,
     struct replica *r = sm;
     char path[REPLICA_PATH_MAX + 64];
     struct checkpoint_descriptor d;
-    struct store *opened = NULL;
-    close_store(r);
+    struct db *opened = NULL;
+    close_db(r);
     struct in_use *u = use(r, environment);
     if (u == NULL) {
         return error_set(e, STATUS_BUSY, "the environment is still read from before: try again");
     }
     path_of(r, environment, path, sizeof(path));
-    struct store_options o = options_of(r, path);
+    struct db_options o = options_of(r, path);
     o.closed = unuse;
     o.closed_arg = u;
-    enum status s = store_open(&o, environment, &opened, &d, e);
+    enum status s = db_open(&o, environment, &opened, &d, e);
     if (s != OK) {
         unuse(u);
         return s;
     }
     atomic_store(&r->damaged, false);
     lock_take(&r->lock);
-    r->store = opened;
+    r->db = opened;
     lock_give(&r->lock);
     disk_list(r->options.disk, r->directory, remove_other, r);
     fill(out_descriptor, &d);
@@ -256,10 +256,10 @@ static enum status on_inspect(void *sm, const struct uuid *environment, struct e
     struct replica *r = sm;
     char path[REPLICA_PATH_MAX + 64];
     path_of(r, environment, path, sizeof(path));
-    struct store_options o = options_of(r, path);
+    struct db_options o = options_of(r, path);
     /* The directory shard is small, and without it the node knows none of its other shards. */
     bool look = r->options.suspect || r->options.shard == SHARD_DIRECTORY;
-    /* All shards share one thread for this. If a fault has marked a large store, that store waits
+    /* All shards share one thread for this. If a fault has marked a large db, that db waits
      * behind the others, which need no walk. */
     struct patience patience = {r, UINT64_MAX, !look && !r->inspected};
     struct scrub_owner owner = {on_go_on, &patience};
@@ -269,7 +269,7 @@ static enum status on_inspect(void *sm, const struct uuid *environment, struct e
 
 static void on_close(void *sm)
 {
-    close_store(sm);
+    close_db(sm);
 }
 
 /* ---- apply ---- */
@@ -300,8 +300,7 @@ static enum status unseal(const struct replica *r, const struct sm_entry *e, str
 }
 
 /* Makes room before anything is applied. An answer without room would be lost. */
-static enum status reserve_results(struct sm_results *r, const struct store_entry *entries,
-                                   uint32_t n)
+static enum status reserve_results(struct sm_results *r, const struct db_entry *entries, uint32_t n)
 {
     uint32_t needed = r->count;
     for (uint32_t i = 0; i < n; i++) {
@@ -333,7 +332,7 @@ static void on_answer(void *arg, uint64_t index, uint32_t ordinal, enum status s
 
 /* *out_n: how many entries are readable. On a failure they are those before the bad one. */
 static enum status unseal_all(const struct replica *r, const struct sm_entry *entries, uint32_t n,
-                              struct store_entry *out, uint32_t *out_n)
+                              struct db_entry *out, uint32_t *out_n)
 {
     for (*out_n = 0; *out_n < n; (*out_n)++) {
         const struct sm_entry *e = &entries[*out_n];
@@ -342,7 +341,7 @@ static enum status unseal_all(const struct replica *r, const struct sm_entry *en
         if (s != OK) {
             return s;
         }
-        out[*out_n] = (struct store_entry){e->index, e->term, batch};
+        out[*out_n] = (struct db_entry){e->index, e->term, batch};
     }
     return OK;
 }
@@ -351,10 +350,10 @@ static enum status on_apply(void *sm, const struct sm_entry *entries, uint32_t n
                             struct sm_results *results, struct sm_position *out_position)
 {
     struct replica *r = sm;
-    must(r->store != NULL); /* only this lane changes it */
-    struct store_position at = store_position(r->store);
+    must(r->db != NULL); /* only this lane changes it */
+    struct db_position at = db_position(r->db);
     uint32_t before = results == NULL ? 0 : results->count;
-    struct store_entry *readable = malloc((n + 1) * sizeof(*readable));
+    struct db_entry *readable = malloc((n + 1) * sizeof(*readable));
     if (readable == NULL) {
         return STATUS_NO_MEMORY;
     }
@@ -364,8 +363,8 @@ static enum status on_apply(void *sm, const struct sm_entry *entries, uint32_t n
         s = reserve_results(results, readable, n);
     }
     if (s == OK) {
-        struct store_sink sink = {on_answer, results};
-        s = store_apply(r->store, readable, n, results == NULL ? NULL : &sink, &at);
+        struct db_sink sink = {on_answer, results};
+        s = db_apply(r->db, readable, n, results == NULL ? NULL : &sink, &at);
     } else if (read < n) {
         at.index = entries[read].index - 1;
     }
@@ -388,9 +387,9 @@ static enum status on_apply(void *sm, const struct sm_entry *entries, uint32_t n
 static enum status on_commit(void *sm, struct sm_due *out_due)
 {
     struct replica *r = sm;
-    struct store_due due;
-    must(r->store != NULL);
-    enum status s = store_commit(r->store, &due);
+    struct db_due due;
+    must(r->db != NULL);
+    enum status s = db_commit(r->db, &due);
     if (out_due != NULL) {
         *out_due = (struct sm_due){due.time_ms, due.due_ms, due.dirty_bytes, due.disk_low};
     }
@@ -403,17 +402,17 @@ static enum status on_checkpoint_begin(void *sm, struct block *configuration,
                                        uint64_t configuration_index, struct sm_checkpoint **out_c)
 {
     struct replica *r = sm;
-    must(r->store != NULL);
+    must(r->db != NULL);
     struct sm_checkpoint *c = calloc(1, sizeof(*c));
     if (c == NULL) {
         return STATUS_NO_MEMORY;
     }
-    enum status s = checkpoint_begin(r->store, configuration, configuration_index, &c->checkpoint);
+    enum status s = checkpoint_begin(r->db, configuration, configuration_index, &c->checkpoint);
     if (s != OK) {
         free(c);
         return s;
     }
-    c->store = store_ref(r->store);
+    c->db = db_ref(r->db);
     *out_c = c;
     return OK;
 }
@@ -423,7 +422,7 @@ static enum status on_checkpoint_finish(void *sm, struct sm_checkpoint *c,
 {
     (void)sm;
     struct checkpoint_descriptor d;
-    enum status s = checkpoint_finish(c->store, c->checkpoint, &d);
+    enum status s = checkpoint_finish(c->db, c->checkpoint, &d);
     if (s == OK) {
         fill(out_descriptor, &d);
     }
@@ -433,44 +432,44 @@ static enum status on_checkpoint_finish(void *sm, struct sm_checkpoint *c,
 static void on_checkpoint_release(void *sm, struct sm_checkpoint *c, bool durable)
 {
     (void)sm;
-    checkpoint_release(c->store, c->checkpoint, durable);
-    store_unref(c->store);
+    checkpoint_release(c->db, c->checkpoint, durable);
+    db_unref(c->db);
     free(c);
 }
 
-/* ---- copies ---- */
+/* ---- snapshots ---- */
 
-static enum status on_copy_open(void *sm, uint64_t min_index, struct sm_copy **out_copy,
-                                struct sm_descriptor *out_descriptor)
+static enum status on_snapshot_open(void *sm, uint64_t min_index, struct sm_snapshot **out_snapshot,
+                                    struct sm_descriptor *out_descriptor)
 {
-    struct store *store = current(sm);
+    struct db *db = current(sm);
     struct checkpoint_descriptor d;
-    if (store == NULL) {
+    if (db == NULL) {
         return STATUS_CLOSED;
     }
-    struct sm_copy *c = calloc(1, sizeof(*c));
-    enum status s = c == NULL ? STATUS_NO_MEMORY : copy_open(store, min_index, &c->copy, &d);
-    store_unref(store);
+    struct sm_snapshot *c = calloc(1, sizeof(*c));
+    enum status s = c == NULL ? STATUS_NO_MEMORY : snapshot_open(db, min_index, &c->snapshot, &d);
+    db_unref(db);
     if (s != OK) {
         free(c);
         return s;
     }
     fill(out_descriptor, &d);
-    *out_copy = c;
+    *out_snapshot = c;
     return OK;
 }
 
-static enum status on_copy_read(struct sm_copy *copy, uint64_t offset, uint8_t *data, size_t size,
-                                size_t *out_size)
+static enum status on_snapshot_read(struct sm_snapshot *snapshot, uint64_t offset, uint8_t *data,
+                                    size_t size, size_t *out_size)
 {
-    return copy_read(copy->copy, offset, data, size, out_size);
+    return snapshot_read(snapshot->snapshot, offset, data, size, out_size);
 }
 
-static void on_copy_close(struct sm_copy *copy)
+static void on_snapshot_close(struct sm_snapshot *snapshot)
 {
-    if (copy != NULL) {
-        copy_close(copy->copy);
-        free(copy);
+    if (snapshot != NULL) {
+        snapshot_close(snapshot->snapshot);
+        free(snapshot);
     }
 }
 
@@ -493,7 +492,7 @@ static enum status on_install_begin(void *sm, const struct sm_descriptor *d,
     }
     i->use = use(r, &environment);
     path_of(r, &environment, path, sizeof(path));
-    struct store_options o = options_of(r, path);
+    struct db_options o = options_of(r, path);
     enum status s = i->use == NULL ? STATUS_NO_MEMORY
                                    : install_begin(&o, &environment, &c, d->size, &i->install);
     if (s != OK) {
@@ -545,9 +544,9 @@ static const struct sm_ops replica_ops = {
     .checkpoint_begin = on_checkpoint_begin,
     .checkpoint_finish = on_checkpoint_finish,
     .checkpoint_release = on_checkpoint_release,
-    .copy_open = on_copy_open,
-    .copy_read = on_copy_read,
-    .copy_close = on_copy_close,
+    .snapshot_open = on_snapshot_open,
+    .snapshot_read = on_snapshot_read,
+    .snapshot_close = on_snapshot_close,
     .install_begin = on_install_begin,
     .install_write = on_install_write,
     .install_commit = on_install_commit,
@@ -580,7 +579,7 @@ enum status replica_new(const struct replica_options *o, struct replica **out_r)
 void replica_free(struct replica *r)
 {
     if (r != NULL) {
-        must(r->store == NULL);
+        must(r->db == NULL);
         must(list_empty(&r->used));
         seed_free(r->options.seed);
         lock_deinit(&r->lock);
@@ -605,26 +604,26 @@ struct state_machine *replica_machine(struct replica *r)
 
 enum status replica_query(struct replica *r, struct bytes query, struct buffer *out)
 {
-    struct store *s = current(r);
+    struct db *s = current(r);
     if (s == NULL) {
         return STATUS_CLOSED;
     }
     enum status status = query_run(s, query, out);
-    store_unref(s);
+    db_unref(s);
     return status;
 }
 
 enum status replica_query_since(struct replica *r, struct bytes query, const char *reader,
                                 uint64_t min_index, struct buffer *out)
 {
-    struct store *s = current(r);
+    struct db *s = current(r);
     if (s == NULL) {
         return STATUS_CLOSED;
     }
     enum status status = query_committed_index(s) < min_index
                              ? STATUS_CLOSED
                              : query_run_short(s, query, reader, out);
-    store_unref(s);
+    db_unref(s);
     return status;
 }
 
@@ -633,17 +632,17 @@ enum status replica_scrub(struct replica *r, uint64_t deadline_ms, struct buffer
     struct patience patience = {r, deadline_ms, false};
     struct scrub_owner owner = {on_go_on, &patience};
     bool whole;
-    struct store *s = current(r);
+    struct db *s = current(r);
     if (s == NULL) {
         return STATUS_CLOSED;
     }
     enum status status = scrub_run(s, &owner, out, &whole);
     lock_take(&r->lock);
-    if (s == r->store && (status == OK || status == STATUS_CORRUPT)) {
+    if (s == r->db && (status == OK || status == STATUS_CORRUPT)) {
         atomic_store(&r->damaged, !whole);
     }
     lock_give(&r->lock);
-    store_unref(s);
+    db_unref(s);
     return status;
 }
 

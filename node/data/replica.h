@@ -3,7 +3,7 @@
  * open().
  *
  * replica_query() may run on any thread at any time, also while an install switches the
- * environment. It takes a reference to the open store and finishes on it. The functions of the
+ * environment. It takes a reference to the open db and finishes on it. The functions of the
  * table run on the lanes that state_machine.h names. */
 #ifndef MQ_NODE_REPLICA_H
 #define MQ_NODE_REPLICA_H
@@ -17,7 +17,7 @@ struct replica_options {
     shard_id shard;
     struct disk *disk;
     struct random
-        *random; /* for environment ids; apply and copy lanes use it under the replica's lock */
+        *random; /* for environment ids; apply and snapshot lanes use it under the replica's lock */
     uint64_t map_bytes;        /* 0 = 256 GiB */
     uint64_t reserve_bytes;    /* 0 = 64 MiB */
     uint64_t pin_growth_bytes; /* 0 = 1 GiB */
@@ -28,8 +28,9 @@ struct replica_options {
 };
 
 struct replica;
+/* TOO_BIG (its path) or NO_MEMORY. */
 enum status replica_new(const struct replica_options *o, struct replica **out_r);
-/* Call it after ops->close(), when no query or copy runs any more. NULL is fine. */
+/* Call it after ops->close(), when no query or snapshot runs any more. NULL is fine. */
 void replica_free(struct replica *r);
 /* Deletes the environments of a shard that has no replica in this process. Blocks. */
 void replica_remove(struct disk *disk, const char *data, shard_id shard);
@@ -40,16 +41,16 @@ struct state_machine *replica_machine(struct replica *r);
  * CLOSED: nothing is open. storage/query.h has the other refusals. */
 enum status replica_query(struct replica *r, struct bytes query, struct buffer *out);
 /* The same for the queries of others. TOO_BIG, at once: replica_scrub() has to answer this query.
- * CLOSED also if the state ends before min_index, because a repair may have put an older copy in
- * its place. reader: as in storage/query.h. */
+ * CLOSED also if the state ends before min_index, because a repair may have put an older snapshot
+ * in its place. reader: as in storage/query.h. */
 enum status replica_query_since(struct replica *r, struct bytes query, const char *reader,
                                 uint64_t min_index, struct buffer *out);
 /* SCRUB lane. Reads all pages of the newest checkpoint. Appends an encoded mq.QueryResult with the
  * running digest and the digest of the pairs that it read. CORRUPT; TIMEOUT: the deadline
  * (monotonic) has passed; CANCELED: too much was written meanwhile, or replica_stop() was
- * called. */
+ * called. CLOSED: nothing is open. */
 enum status replica_scrub(struct replica *r, uint64_t deadline_ms, struct buffer *out);
-/* The last scrub has found damage in the open store. Any thread. */
+/* The last scrub has found damage in the open db. Any thread. */
 bool replica_damaged(const struct replica *r);
 /* The process is stopping: scrubs end soon. */
 void replica_stop(struct replica *r);

@@ -13,18 +13,18 @@ struct seed {
     struct sm_descriptor descriptor;
 };
 
-struct seed *seed_new(const char *founding_file, const Mq__FoundingSeed *m,
+struct seed *seed_new(const char *bootstrap_file, const Mq__LayoutSeed *m,
                       const struct shard_options *o)
 {
     struct seed *s = calloc(1, sizeof(*s));
-    const char *slash = strrchr(founding_file, '/');
+    const char *slash = strrchr(bootstrap_file, '/');
     struct block *configuration;
     if (s == NULL || shard_first_configuration(o, &configuration) != OK) {
         free(s);
         return NULL;
     }
     snprintf(s->path, sizeof(s->path), "%.*sshard-%u.seed",
-             slash != NULL ? (int)(slash + 1 - founding_file) : 0, founding_file, o->shard);
+             slash != NULL ? (int)(slash + 1 - bootstrap_file) : 0, bootstrap_file, o->shard);
     s->descriptor = (struct sm_descriptor){.epoch = o->epoch,
                                            .index = m->index,
                                            .term = m->term,

@@ -1,5 +1,5 @@
-/* founded -> the directory starts -> its first leader submits the founding record, if the directory
- * is empty -> the record is applied -> the other shards start
+/* bootstrapped -> the directory starts -> its first leader submits the layout, if the
+ * directory is empty -> the layout is applied -> the other shards start
  *
  * This node creates a shard only if two things hold (I1): the shard was never born in this data
  * directory, and the creation entry names this node. A shard that the log holds is opened in any
@@ -14,7 +14,7 @@
 #include "node/data/data_directory.h"
 #include "node/data/seed.h"
 #include "node/data/view.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 
 #define SCRUB_AGAIN_MS 60000u
@@ -52,20 +52,20 @@ struct node_shard *shards_find(struct shards *s, shard_id id)
     return id < SHARDS_MAX && s->by_id[id].shard != NULL ? &s->by_id[id] : NULL;
 }
 
-const Mq__Founding *shards_founding(const struct shards *s)
+const Mq__Layout *shards_layout(const struct shards *s)
 {
-    return s->self->founding->message;
+    return s->self->layout->message;
 }
 
-const Mq__FoundingShard *shards_record(const struct shards *s, shard_id id)
+const Mq__LayoutShard *shards_record(const struct shards *s, shard_id id)
 {
-    return layout_shard(shards_founding(s), id);
+    return layout_shard(shards_layout(s), id);
 }
 
 /* The leader of a shard that runs elsewhere, as its members say. */
 static node_id leader_elsewhere(const struct shards *s, shard_id id)
 {
-    const Mq__FoundingShard *record = shards_record(s, id);
+    const Mq__LayoutShard *record = shards_record(s, id);
     for (size_t i = 0; record != NULL && i < record->n_members; i++) {
         uint64_t age;
         const Mq__NodeView *v = view_find(s->views, record->members[i]->node, &age);
@@ -82,7 +82,7 @@ node_id shards_leader(const struct shards *s, shard_id id)
 {
     bool here = id < SHARDS_MAX && s->by_id[id].shard != NULL;
     node_id leader = here ? s->by_id[id].leader : leader_elsewhere(s, id);
-    const struct founding_node *node = founding_find_node(s->self->founding, leader);
+    const struct layout_node *node = layout_find_node(s->self->layout, leader);
     bool witness = node != NULL && node->role == ROLE_WITNESS;
     return witness && id != SHARD_DIRECTORY ? 0 : leader;
 }
@@ -117,9 +117,9 @@ static enum status make_replica(struct shards *s, const struct shard_options *sh
                                 .map_bytes = c->map_bytes,
                                 .reserve_bytes = c->reserve_bytes,
                                 .seal = sealed ? s->self->seal : NULL,
-                                .sealed_only = sealed && s->self->founding->message->log_key != 0};
+                                .sealed_only = sealed && s->self->layout->message->log_key != 0};
     if (shard->seed_index != 0) {
-        o.seed = seed_new(c->founding, shards_record(s, id)->seed, shard);
+        o.seed = seed_new(c->bootstrap_file, shards_record(s, id)->seed, shard);
         if (o.seed == NULL) {
             return STATUS_NO_MEMORY;
         }
@@ -127,12 +127,12 @@ static enum status make_replica(struct shards *s, const struct shard_options *sh
     return replica_new(&o, out_replica);
 }
 
-static void follow(struct shards *s, const Mq__Founding *m, const Mq__FoundingShard *record)
+static void follow(struct shards *s, const Mq__Layout *m, const Mq__LayoutShard *record)
 {
     struct self *self = s->self;
     struct shard_options o;
     struct error e = {0};
-    if (founding_shard_options(m, record, self->me->node, &o) != OK) {
+    if (layout_shard_options(m, record, self->me->node, &o) != OK) {
         return;
     }
     struct node_shard *ns = &s->by_id[record->shard];
@@ -149,7 +149,7 @@ static void follow(struct shards *s, const Mq__Founding *m, const Mq__FoundingSh
     }
     if (st == OK) {
         o.machine = stateless ? (struct state_machine){NULL, NULL} : *replica_machine(ns->replica);
-        o.found = !self->data->born[record->shard];
+        o.may_bootstrap = !self->data->born[record->shard];
         o.tick_command = tick_command(s);
         st = host_add_shard(self->host, &o, &e);
     }
@@ -168,7 +168,7 @@ static void follow(struct shards *s, const Mq__Founding *m, const Mq__FoundingSh
     }
 }
 
-/* A query may still read an open store. So its files go at the next start. */
+/* A query may still read an open db. So its files go at the next start. */
 static void remove_shard(struct shards *s, shard_id id)
 {
     struct node_shard *ns = &s->by_id[id];
@@ -181,9 +181,9 @@ static void remove_shard(struct shards *s, shard_id id)
 
 void shards_follow(struct shards *s)
 {
-    const Mq__Founding *m = shards_founding(s);
+    const Mq__Layout *m = shards_layout(s);
     for (shard_id id = 0; s->started && !s->self->failed && id < SHARDS_MAX; id++) {
-        const Mq__FoundingShard *record = layout_shard(m, id);
+        const Mq__LayoutShard *record = layout_shard(m, id);
         if (record == NULL && id < m->next_shard) {
             remove_shard(s, id);
         } else if (record != NULL && (id == SHARD_DIRECTORY || s->recorded || m->version != 0)) {
@@ -216,7 +216,7 @@ static const char *const state_names[] = {"opening", "running", "installing", "r
 static void log_change(const struct shards *s, const struct node_shard *ns,
                        const struct shard_view *v)
 {
-    const struct founding_node *leader = founding_find_node(s->self->founding, v->leader_node);
+    const struct layout_node *leader = layout_find_node(s->self->layout, v->leader_node);
     bool bad = v->state >= SHARD_LOST && v->state != SHARD_CLOSED;
     (void)ns;
     log_line(bad ? LOG_LEVEL_ERROR : LOG_LEVEL_INFO,
@@ -262,7 +262,7 @@ static void scrub_done(struct job *j)
     ns->scrubbing = false;
     ns->scrubbed_ms = clock_monotonic_ms(&clock_system);
     if (ns->shard != NULL && replica_damaged(ns->replica)) {
-        log_warn("event=shard.damaged shard=%u text=\"a copy replaces its store\"",
+        log_warn("event=shard.damaged shard=%u text=\"a snapshot replaces its database\"",
                  shard_get_id(ns->shard));
         shard_repair(ns->shard);
     }

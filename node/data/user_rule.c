@@ -6,7 +6,7 @@
 #include "base/hash.h"
 
 /* The place of the site among those that the shard prefers. */
-static size_t distance(const Mq__FoundingShard *s, const char *site)
+static size_t distance(const Mq__LayoutShard *s, const char *site)
 {
     size_t i = 0;
     while (i < s->n_preference && strcmp(s->preference[i], site) != 0) {
@@ -15,7 +15,7 @@ static size_t distance(const Mq__FoundingShard *s, const char *site)
     return i < s->n_preference ? i : SIZE_MAX;
 }
 
-static shard_id home_shard(const Mq__Founding *f, const char *user, const char *site)
+static shard_id home_shard(const Mq__Layout *f, const char *user, const char *site)
 {
     uint64_t nearest = SIZE_MAX, n = 0;
     for (size_t i = 0; i < f->n_shards; i++) {
@@ -27,7 +27,7 @@ static shard_id home_shard(const Mq__Founding *f, const char *user, const char *
     }
     uint64_t place = n == 0 ? 0 : hash_bytes(HASH_START, user, strlen(user)) % n;
     for (size_t i = 0; i < f->n_shards; i++) {
-        const Mq__FoundingShard *s = f->shards[i];
+        const Mq__LayoutShard *s = f->shards[i];
         if (s->shard != SHARD_DIRECTORY && distance(s, site) == nearest && place-- == 0) {
             return s->shard;
         }
@@ -35,7 +35,7 @@ static shard_id home_shard(const Mq__Founding *f, const char *user, const char *
     return SHARD_DIRECTORY;
 }
 
-static shard_id shard_named(const Mq__Founding *f, const char *name)
+static shard_id shard_named(const Mq__Layout *f, const char *name)
 {
     for (size_t i = 0; i < f->n_shards; i++) {
         if (strcmp(f->shards[i]->name, name) == 0) {
@@ -57,7 +57,7 @@ static const char *split(const char *rule, char pattern[SETTING_ITEM_MAX])
     return at + 1;
 }
 
-shard_id user_rule_shard(const struct setting_list *rules, const Mq__Founding *f, const char *user,
+shard_id user_rule_shard(const struct setting_list *rules, const Mq__Layout *f, const char *user,
                          const char *site)
 {
     char pattern[SETTING_ITEM_MAX];
@@ -71,8 +71,7 @@ shard_id user_rule_shard(const struct setting_list *rules, const Mq__Founding *f
     return SHARD_DIRECTORY;
 }
 
-enum status user_rules_check(const struct setting_list *rules, const Mq__Founding *f,
-                             struct error *e)
+enum status user_rules_check(const struct setting_list *rules, const Mq__Layout *f, struct error *e)
 {
     char pattern[SETTING_ITEM_MAX];
     for (unsigned i = 0; i < rules->n; i++) {

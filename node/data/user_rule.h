@@ -14,10 +14,10 @@
 #include "proto/command.pb-c.h"
 
 /* SHARD_DIRECTORY: no rule gives this user a shard. */
-shard_id user_rule_shard(const struct setting_list *rules, const Mq__Founding *f, const char *user,
+shard_id user_rule_shard(const struct setting_list *rules, const Mq__Layout *f, const char *user,
                          const char *site);
-/* Does each rule name a shard that there is? */
-enum status user_rules_check(const struct setting_list *rules, const Mq__Founding *f,
+/* Does each rule name a shard that there is? INVALID if not. */
+enum status user_rules_check(const struct setting_list *rules, const Mq__Layout *f,
                              struct error *e);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "proto/unknown.h"
 #include "proto/unpack.h"

@@ -5,9 +5,9 @@
 #include "base/log_line.h"
 #include "node/events.h"
 #include "node/config.h"
-#include "node/data/founding.h"
-#include "node/loop.h"
-#include "node/net/connection.h"
+#include "node/data/layout.h"
+#include "proto/net/loop.h"
+#include "proto/net/connection.h"
 #include "node/self.h"
 
 static enum status read_list(struct certificates *c, struct error *e)
@@ -82,18 +82,18 @@ static void close_revoked(struct certificates *c)
 
 static void keep_old(struct certificates *c, struct tls_context *old)
 {
-    struct tls_context **place = &c->old[c->reloads++ % CERTIFICATES_OLD_MAX];
+    struct tls_context **slot = &c->old[c->reloads++ % CERTIFICATES_OLD_MAX];
     list_each(at, &c->self->loop->connections)
     {
         struct connection *connection = container_of(at, struct connection, link);
-        if (*place != NULL && connection->context == *place) {
+        if (*slot != NULL && connection->context == *slot) {
             connection_close(connection, STATUS_TLS,
                              "certificates were read again %u times since it began",
                              CERTIFICATES_OLD_MAX);
         }
     }
-    tls_context_free(*place);
-    *place = old;
+    tls_context_free(*slot);
+    *slot = old;
 }
 
 static void refused(struct certificates *c, const char *id, const struct error *e)

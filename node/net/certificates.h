@@ -24,7 +24,8 @@ struct certificates {
     bool refused; /* the last reload, or a part of it */
 };
 
-/* Sets self->tls. out_id: the message of a refusal. */
+/* Sets self->tls. out_id: the message of a refusal. Errors: WRONG_NODE, and those of
+ * tls_context_new(), tls_context_revoke() and revoked_read(). */
 enum status certificates_open(struct certificates *c, struct self *self, struct error *e,
                               const char **out_id);
 void certificates_reload(struct certificates *c);

@@ -1,5 +1,5 @@
-/* PeerHello out and in. In: version, cluster, founding, then that number, name and certificate are
- * one node of the founding file. */
+/* PeerHello out and in. In: version, cluster, bootstrap, then that number, name and certificate are
+ * one node of the layout. */
 #include "node/net/greeting.h"
 
 #include <stdio.h>
@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "node/config.h"
 #include "node/data/data_directory.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/self.h"
 #include "proto/peer.pb-c.h"
 
@@ -54,15 +54,15 @@ enum status greeting_send(const struct self *self, struct connection *c, node_id
         host_each_shard(self->host, add_position, positions);
     }
     hello.version = WIRE_VERSION;
-    hello.cluster_id = (ProtobufCBinaryData){16, self->founding->cluster.bytes};
-    hello.founding_id = (ProtobufCBinaryData){16, self->founding->id.bytes};
+    hello.cluster_id = (ProtobufCBinaryData){16, self->layout->cluster.bytes};
+    hello.bootstrap_id = (ProtobufCBinaryData){16, self->layout->id.bytes};
     hello.node = self->me->node;
     hello.name = self->config->name;
     hello.channel = (uint32_t)channel;
     hello.incarnation = self->data->incarnation;
     hello.nonce = self->data->nonce;
     hello.previous_nonce = self->data->previous_nonce;
-    hello.blank = !self->founded;
+    hello.blank = !self->bootstrapped;
     hello.joined = self->data->joined;
     hello.acquainted = self->me->joined != 0 || (to <= NODES_MAX && self->data->acquainted[to]);
     hello.n_positions = positions->n;
@@ -90,16 +90,17 @@ static enum status check(const struct self *self, struct connection *c, const Mq
                          h->name, h->version, WIRE_VERSION_PEER, WIRE_VERSION + 1);
     }
     if (h->cluster_id.len != 16 ||
-        memcmp(h->cluster_id.data, self->founding->cluster.bytes, 16) != 0) {
+        memcmp(h->cluster_id.data, self->layout->cluster.bytes, 16) != 0) {
         return error_set(e, STATUS_WRONG_CLUSTER, "it belongs to another cluster");
     }
-    if (h->founding_id.len != 16 ||
-        memcmp(h->founding_id.data, self->founding->id.bytes, 16) != 0) {
-        return error_set(e, STATUS_WRONG_CLUSTER, "it comes from another founding of this cluster");
+    if (h->bootstrap_id.len != 16 ||
+        memcmp(h->bootstrap_id.data, self->layout->id.bytes, 16) != 0) {
+        return error_set(e, STATUS_WRONG_CLUSTER,
+                         "it comes from another bootstrap of this cluster");
     }
     const struct tls_identity *identity = tls_peer(c->tls);
-    const struct founding_node *node = founding_find_node(self->founding, h->node);
-    if (founding_find_name(self->founding, identity->name) == NULL) {
+    const struct layout_node *node = layout_find_node(self->layout, h->node);
+    if (layout_find_name(self->layout, identity->name) == NULL) {
         return error_set(e, STATUS_WRONG_NODE, "its certificate says %s, which is no member",
                          identity->name);
     }

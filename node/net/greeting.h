@@ -4,7 +4,7 @@
 #ifndef MQ_NODE_GREETING_H
 #define MQ_NODE_GREETING_H
 
-#include "node/net/connection.h"
+#include "proto/net/connection.h"
 #include "raft/host.h"
 
 struct self;
@@ -16,9 +16,11 @@ struct greeting {
     uint64_t incarnation, nonce, previous_nonce;
 };
 
+/* Errors: NO_MEMORY, CLOSED or FULL. */
 enum status greeting_send(const struct self *self, struct connection *c, node_id to,
                           enum channel channel);
-/* expected: 0 = any node of the founding file. e says why it is refused. */
+/* expected: 0 = any node of the layout. e says why it is refused. Errors: MALFORMED, VERSION,
+ * WRONG_CLUSTER or WRONG_NODE. */
 enum status greeting_receive(const struct self *self, struct connection *c, const struct frame *f,
                              node_id expected, struct greeting *out_g, struct error *e);
 

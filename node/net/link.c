@@ -7,10 +7,11 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "node/config.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/net/greeting.h"
 #include "node/self.h"
 #include "proto/peer.pb-c.h"
@@ -243,7 +244,7 @@ static void ended(struct link_channel *ch, enum status why, const char *text)
     l->answer = answer_of_end(ch, why);
     ch->state = LINK_IDLE;
     ch->retry_ms = l->self->loop->now_ms + ch->backoff_ms;
-    ch->backoff_ms = ch->backoff_ms * 2 > BACKOFF_MS_MAX ? BACKOFF_MS_MAX : ch->backoff_ms * 2;
+    ch->backoff_ms = backoff_ms(ch->backoff_ms, 1, BACKOFF_MS_MAX);
     snprintf(l->text, sizeof(l->text), "%s", text);
     if (was_up) {
         log_info("event=peer.disconnected peer=%s channel=%s text=\"%s\"", l->to.name,
@@ -411,7 +412,7 @@ static struct link *link_new(struct links *l)
 }
 
 /* to NULL: the node is no member any more. */
-static void redirect(struct link *link, const struct founding_node *to)
+static void redirect(struct link *link, const struct layout_node *to)
 {
     bool moves = !link->removed && to != NULL && strcmp(link->to.address, to->address) != 0;
     bool same = !link->removed && to != NULL && link->to.issued_ms == to->issued_ms;
@@ -423,14 +424,14 @@ static void redirect(struct link *link, const struct founding_node *to)
     if (to != NULL) {
         link->to = *to;
         link->held_incarnation = 0;
-        (void)lookup_init(&link->lookup, link->to.address, on_found); /* founding has checked it */
+        (void)lookup_init(&link->lookup, link->to.address, on_found); /* layout.c checked it */
     }
 }
 
 enum status links_follow(struct links *l)
 {
     for (node_id node = 1; node <= NODES_MAX; node++) {
-        const struct founding_node *to = founding_find_node(l->self->founding, node);
+        const struct layout_node *to = layout_find_node(l->self->layout, node);
         if (to != NULL && to != l->self->me && l->by_node[node] == NULL &&
             (l->by_node[node] = link_new(l)) == NULL) {
             return STATUS_NO_MEMORY;
@@ -575,8 +576,8 @@ enum status link_send_frame(struct link *l, enum channel channel, enum frame_kin
 
 void link_send_layout(struct link *l)
 {
-    if (l != NULL && l->self->founded && l->self->founding->message->version != 0) {
-        const struct block *b = l->self->founding->encoded;
+    if (l != NULL && l->self->bootstrapped && l->self->layout->message->version != 0) {
+        const struct block *b = l->self->layout->encoded;
         (void)link_send_frame(l, CHANNEL_CONTROL, FRAME_LAYOUT, (struct bytes){NULL, 0},
                               (struct bytes){b->data, b->size});
     }

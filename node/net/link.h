@@ -15,9 +15,9 @@
 #ifndef MQ_NODE_LINK_H
 #define MQ_NODE_LINK_H
 
-#include "node/net/connection.h"
-#include "node/data/founding.h"
-#include "node/net/lookup.h"
+#include "proto/net/connection.h"
+#include "node/data/layout.h"
+#include "proto/net/lookup.h"
 #include "raft/host.h"
 #include "raft/rules/loss.h"
 #include "raft/rules/observation.h"
@@ -72,7 +72,7 @@ struct link_ops {
 struct link {
     struct self *self;
     struct links *links;
-    struct founding_node to;
+    struct layout_node to;
     bool removed;         /* from the cluster; the link waits for the next node with its number */
     struct lookup lookup; /* of its name, for both channels */
     struct link_channel channels[CHANNEL_COUNT];
@@ -103,8 +103,8 @@ struct links {
     bool stopped;
 };
 
+/* Both make the links agree with self->layout, and fail with NO_MEMORY. */
 enum status links_init(struct links *l, struct self *self, const struct link_ops *ops, void *arg);
-/* Makes the links agree with self->founding. */
 enum status links_follow(struct links *l);
 void links_deinit(struct links *l);
 void links_tick(struct links *l, uint64_t now_ms);
@@ -123,7 +123,7 @@ unsigned link_breaks(const struct link *l, uint64_t now_ms);
 enum status link_send_block(struct link *l, enum channel channel, const struct block *frame);
 enum status link_send_frame(struct link *l, enum channel channel, enum frame_kind kind,
                             struct bytes header, struct bytes payload);
-/* Sends our layout, unless it is only that of a founding or join file. NULL is ignored. */
+/* Sends our layout, unless it is only that of a bootstrap or join file. NULL is ignored. */
 void link_send_layout(struct link *l);
 
 #endif

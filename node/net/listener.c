@@ -1,4 +1,4 @@
-/* accept -> (TLS, ALPN) -> the session's kind, and its place. */
+/* accept -> (TLS, ALPN) -> the session's kind, and its slot. */
 #include "node/net/listener.h"
 
 #include <errno.h>
@@ -13,27 +13,27 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "node/config.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/rights.h"
 #include "node/self.h"
 
-#define SESSION_OUT_BYTES_MAX (64u * 1024u * 1024u)
-#define COPIES_MAX            16u
-#define COPIES_OPERATORS_MAX  12u /* the others are for nodes */
-#define PEERS_MAX             512u
-#define PEERS_EACH_MAX        32u   /* a node has one link a channel; the others have not greeted */
-#define HANDSHAKE_MS_MIN      2000u /* given to each, so that far ones come to their end, too */
-#define CROWD_MIN             4u    /* more handshakes of one address wait for those of others */
-#define STEPS_CROWD_MAX       8u    /* of handshakes, in a turn of the loop */
-#define STEPS_MAX             32u
-#define IDLE_MS_MIN           1000u
+#define SESSION_OUT_BYTES_MAX   (64u * 1024u * 1024u)
+#define SNAPSHOTS_MAX           16u
+#define SNAPSHOTS_OPERATORS_MAX 12u /* the others are for nodes */
+#define PEERS_MAX               512u
+#define PEERS_EACH_MAX          32u /* a node has one link a channel; the others have not greeted */
+#define HANDSHAKE_MS_MIN        2000u /* given to each, so that far ones come to their end, too */
+#define CROWD_MIN               4u    /* more handshakes of one address wait for those of others */
+#define STEPS_CROWD_MAX         8u    /* of handshakes, in a turn of the loop */
+#define STEPS_MAX               32u
+#define IDLE_MS_MIN             1000u
 
-static const char *const alpns[] = {ALPN_PEER, ALPN_CLIENT, ALPN_COPY, NULL};
+static const char *const alpns[] = {ALPN_PEER, ALPN_CLIENT, ALPN_SNAPSHOT, NULL};
 
 static void refused(struct listener *l, const struct session *s, const char *why)
 {
     l->refused_total++;
-    if (refused_lines_take(&l->refused_lines, s->place.identity, l->self->loop->now_ms)) {
+    if (refused_lines_take(&l->refused_lines, s->slot.identity, l->self->loop->now_ms)) {
         log_warn(
             "event=connection.refused message=MQ-CONNECTION-REFUSED address=%s refused_total=%llu "
             "text=\"%s\"",
@@ -41,11 +41,11 @@ static void refused(struct listener *l, const struct session *s, const char *why
     }
 }
 
-/* ---- places ---- */
+/* ---- slots ---- */
 
-static uint64_t unused_ms(const struct place *p)
+static uint64_t unused_ms(const struct slot *p)
 {
-    const struct session *s = container_of(p, struct session, place);
+    const struct session *s = container_of(p, struct session, slot);
     uint64_t age = s->self->loop->now_ms - s->connection.opened_ms;
     switch (s->kind) {
         case SESSION_PENDING:
@@ -66,29 +66,29 @@ static bool is_administrator(const struct session *s)
     return s->local || rights_is_admin(&s->identity);
 }
 
-/* The last places of clients are for those who repair the cluster. */
+/* The last slots of clients are for those who repair the cluster. */
 static unsigned clients_max(const struct listener *l, const struct session *s)
 {
     uint64_t all = l->descriptors.clients;
     return (unsigned)(is_administrator(s) ? all : all - descriptors_reserved(all));
 }
 
-static struct place *surplus(struct listener *l, struct session *s)
+static struct slot *surplus(struct listener *l, struct session *s)
 {
-    struct places *p = &l->places[s->kind];
+    struct slots *p = &l->slots[s->kind];
     unsigned handshakes = (unsigned)l->descriptors.handshakes;
     switch (s->kind) {
         case SESSION_PENDING:
-            return places_surplus(p, &s->place, handshakes, (handshakes + 1) / 2, unused_ms);
+            return slots_surplus(p, &s->slot, handshakes, (handshakes + 1) / 2, unused_ms);
         case SESSION_PEER:
-            return places_surplus(p, &s->place, PEERS_MAX, PEERS_EACH_MAX, unused_ms);
+            return slots_surplus(p, &s->slot, PEERS_MAX, PEERS_EACH_MAX, unused_ms);
         case SESSION_CLIENT:
-            return places_surplus(p, &s->place, clients_max(l, s),
-                                  (unsigned)s->self->config->connections_per_certificate_max,
-                                  unused_ms);
-        default: /* a copy that has begun goes on */
-            return p->n > (s->identity.kind == TLS_NODE ? COPIES_MAX : COPIES_OPERATORS_MAX)
-                       ? &s->place
+            return slots_surplus(p, &s->slot, clients_max(l, s),
+                                 (unsigned)s->self->config->connections_per_certificate_max,
+                                 unused_ms);
+        default: /* a snapshot that has begun goes on */
+            return p->n > (s->identity.kind == TLS_NODE ? SNAPSHOTS_MAX : SNAPSHOTS_OPERATORS_MAX)
+                       ? &s->slot
                        : NULL;
     }
 }
@@ -99,7 +99,7 @@ void listener_turn_away(struct listener *l, struct session *gone, enum crowd cro
         [CROWD_HANDSHAKES] = "too many handshakes",
         [CROWD_NODES] = "too many connections of nodes",
         [CROWD_CLIENTS] = "too many connections of clients",
-        [CROWD_COPIES] = "too many copies",
+        [CROWD_SNAPSHOTS] = "too many snapshots",
         [CROWD_ANSWERS] = "too many requests that do not end, or answers that are not read"};
     struct turned_away *t = &l->turned_away[crowd];
     uint64_t now = l->self->loop->now_ms;
@@ -111,25 +111,25 @@ void listener_turn_away(struct listener *l, struct session *gone, enum crowd cro
     t->last_ms = now;
     snprintf(t->last, sizeof(t->last), "%s",
              gone->kind == SESSION_PENDING ? gone->connection.address : gone->identity.name);
-    places_remove(&l->places[gone->kind], &gone->place);
+    slots_remove(&l->slots[gone->kind], &gone->slot);
     connection_close(&gone->connection, STATUS_OVERLOAD, "%s", why[crowd]);
 }
 
-/* Gives the session a place of that kind. If there are too many, one session is closed, which may
- * be this one. Returns how many places of the kind its identity has. */
-static unsigned take_place(struct listener *l, struct session *s, enum session_kind kind,
-                           uint64_t identity)
+/* Gives the session a slot of that kind. If there are too many, one session is closed, which may
+ * be this one. Returns how many slots of the kind its identity has. */
+static unsigned take_slot(struct listener *l, struct session *s, enum session_kind kind,
+                          uint64_t identity)
 {
     static const enum crowd crowds[SESSION_KINDS] = {[SESSION_PENDING] = CROWD_HANDSHAKES,
                                                      [SESSION_PEER] = CROWD_NODES,
                                                      [SESSION_CLIENT] = CROWD_CLIENTS,
-                                                     [SESSION_COPY] = CROWD_COPIES};
-    places_remove(&l->places[s->kind], &s->place);
+                                                     [SESSION_SNAPSHOT] = CROWD_SNAPSHOTS};
+    slots_remove(&l->slots[s->kind], &s->slot);
     s->kind = kind;
-    unsigned own = places_add(&l->places[kind], &s->place, identity);
-    struct place *p = surplus(l, s);
+    unsigned own = slots_add(&l->slots[kind], &s->slot, identity);
+    struct slot *p = surplus(l, s);
     if (p != NULL) {
-        listener_turn_away(l, container_of(p, struct session, place), crowds[kind]);
+        listener_turn_away(l, container_of(p, struct session, slot), crowds[kind]);
     }
     return own;
 }
@@ -142,7 +142,7 @@ static uint64_t identity_of_certificate(const struct tls_identity *identity)
 }
 
 /* An address that has shown a good certificate before does not wait behind strangers. */
-static uint64_t *known_place(struct listener *l, uint64_t address)
+static uint64_t *known_slot(struct listener *l, uint64_t address)
 {
     return &l->known[(address * 0x9e3779b97f4a7c15ull >> 32) % KNOWN_MAX];
 }
@@ -157,10 +157,10 @@ static enum session_kind kind_of(const struct session *s, const char *alpn)
     if (strcmp(alpn, ALPN_PEER) == 0 && s->identity.kind == TLS_NODE) {
         return SESSION_PEER;
     }
-    return strcmp(alpn, ALPN_COPY) == 0 ? SESSION_COPY : SESSION_PENDING;
+    return strcmp(alpn, ALPN_SNAPSHOT) == 0 ? SESSION_SNAPSHOT : SESSION_PENDING;
 }
 
-/* A session that may not become what it wants keeps its place among the handshakes. It goes with
+/* A session that may not become what it wants keeps its slot among the handshakes. It goes with
  * its next frame or with its time. */
 static void on_ready(struct connection *c)
 {
@@ -169,7 +169,7 @@ static void on_ready(struct connection *c)
     const char *alpn = s->local ? ALPN_CLIENT : tls_alpn(c->tls);
     if (!s->local) {
         s->identity = *tls_peer(c->tls);
-        *known_place(l, s->place.identity) = s->place.identity;
+        *known_slot(l, s->slot.identity) = s->slot.identity;
     }
     enum session_kind kind = kind_of(s, alpn);
     const struct session_ops *k = &l->kinds[kind];
@@ -186,7 +186,7 @@ static void on_ready(struct connection *c)
         return;
     }
     c->takes_turns = kind == SESSION_CLIENT && !is_administrator(s);
-    take_place(l, s, kind, identity_of_certificate(&s->identity));
+    take_slot(l, s, kind, identity_of_certificate(&s->identity));
 }
 
 static enum status on_frame(struct connection *c, const struct frame *f)
@@ -216,7 +216,7 @@ static void on_closed(struct connection *c, enum status why, const char *text)
     struct session *s = container_of(c, struct session, connection);
     struct listener *l = s->listener;
     bool stranger = s->kind == SESSION_PENDING && !s->denied;
-    places_remove(&l->places[s->kind], &s->place);
+    slots_remove(&l->slots[s->kind], &s->slot);
     if (s->kind != SESSION_PENDING) {
         l->kinds[s->kind].closed(s, text);
     }
@@ -268,9 +268,9 @@ static bool take_tcp(struct acceptor *a)
         connection_close(&s->connection, STATUS_CLOSED, "closed before it was accepted");
         return true;
     }
-    uint64_t identity = places_identity(&address);
-    bool crowd = take_place(l, s, SESSION_PENDING, identity) > CROWD_MIN;
-    bool known = *known_place(l, identity) == identity;
+    uint64_t identity = slots_identity(&address);
+    bool crowd = take_slot(l, s, SESSION_PENDING, identity) > CROWD_MIN;
+    bool known = *known_slot(l, identity) == identity;
     s->connection.handshake_steps_max = crowd ? STEPS_CROWD_MAX : known ? 0 : STEPS_MAX;
     connection_start(&s->connection, l->self->tls, true, alpns);
     return true;
@@ -341,7 +341,7 @@ static enum status open_pipe(struct listener *l, struct error *e)
 }
 
 enum status listener_open(struct listener *l, struct self *self,
-                          const struct descriptors_share *descriptors,
+                          const struct descriptors_allowance *descriptors,
                           const struct session_ops kinds[SESSION_KINDS], struct error *e)
 {
     memset(l, 0, sizeof(*l));
@@ -350,7 +350,7 @@ enum status listener_open(struct listener *l, struct self *self,
     memcpy(l->kinds, kinds, sizeof(l->kinds));
     list_init(&l->sessions);
     for (int i = 0; i < SESSION_KINDS; i++) {
-        places_init(&l->places[i]);
+        slots_init(&l->slots[i]);
     }
     enum status s = open_tcp(l, e);
     return s == OK ? open_pipe(l, e) : s;
@@ -383,10 +383,10 @@ void listener_replace_peer(struct listener *l, const struct session *fresh)
 struct under_way listener_under_way(const struct listener *l, const struct session *s)
 {
     struct under_way h = {0, 0};
-    list_each(at, &l->places[SESSION_CLIENT].list)
+    list_each(at, &l->slots[SESSION_CLIENT].list)
     {
-        const struct session *other = container_of(at, struct session, place.link);
-        if (other->place.identity == s->place.identity) {
+        const struct session *other = container_of(at, struct session, slot.link);
+        if (other->slot.identity == s->slot.identity) {
             h.requests += other->requests_n;
             h.bytes += other->request_bytes + connection_held(&other->connection);
         }
@@ -400,12 +400,12 @@ static struct session *fullest(struct listener *l, uint64_t *out_all)
     struct session *found = NULL, *full = NULL;
     uint64_t most = 0, own = 0, identity = 0;
     *out_all = 0;
-    list_each(at, &l->places[SESSION_CLIENT].list)
+    list_each(at, &l->slots[SESSION_CLIENT].list)
     {
-        struct session *s = container_of(at, struct session, place.link);
+        struct session *s = container_of(at, struct session, slot.link);
         uint64_t bytes = connection_held(&s->connection);
-        bool same = full != NULL && s->place.identity == identity;
-        identity = s->place.identity;
+        bool same = full != NULL && s->slot.identity == identity;
+        identity = s->slot.identity;
         own = (same ? own : 0) + bytes;
         full = same && connection_held(&full->connection) >= bytes ? full : s;
         found = own > most ? full : found;

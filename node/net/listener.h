@@ -1,15 +1,15 @@
 /* Accepts connections on the TCP port and the unix socket. Each kind of connection has its own
- * places (node/net/places.h): handshakes are counted by address, clients and peers by certificate.
- * Where places run out, whoever holds the most gives one back. So a flood of strangers keeps out
+ * slots (proto/net/slots.h): handshakes are counted by address, clients and peers by certificate.
+ * Where slots run out, whoever holds the most gives one back. So a flood of strangers keeps out
  * neither peers nor clients, and clients keep out neither peers nor administrators. */
 #ifndef MQ_NODE_LISTENER_H
 #define MQ_NODE_LISTENER_H
 
 #include "base/error.h"
 #include "base/identity.h"
-#include "node/net/acceptor.h"
+#include "proto/net/acceptor.h"
 #include "node/net/descriptors.h"
-#include "node/net/refused_lines.h"
+#include "proto/net/refused_lines.h"
 #include "node/net/session.h"
 #include "raft/rules/observation.h"
 
@@ -26,21 +26,21 @@ struct self;
 
 struct listener {
     struct self *self;
-    struct descriptors_share descriptors;
+    struct descriptors_allowance descriptors;
     struct session_ops kinds[SESSION_KINDS]; /* that of SESSION_PENDING is not used */
     struct acceptor tcp, pipe;
     bool stopped;
     struct list sessions; /* struct session, in order of arrival */
     struct turned_away turned_away[CROWDS];
     uint64_t known[KNOWN_MAX]; /* addresses that have shown a good certificate, by their hash */
-    struct places places[SESSION_KINDS];
+    struct slots slots[SESSION_KINDS];
     uint64_t sessions_total, refused_total;
     struct refused_lines refused_lines;
 };
 
-/* kinds: copied. */
+/* kinds: copied. Errors: those of the sockets, such as INVALID, PERMISSION or IO. */
 enum status listener_open(struct listener *l, struct self *self,
-                          const struct descriptors_share *descriptors,
+                          const struct descriptors_allowance *descriptors,
                           const struct session_ops kinds[SESSION_KINDS], struct error *e);
 /* Closes the connections of this peer, so that nothing more of them is read. Those of the life with
  * this incarnation stay; 0: none stays. */

@@ -2,13 +2,13 @@
  * carries clients only. A handle, freed when closed.
  *   peer     another node's frames: Raft, views, forwards, hints     node/peer_session.c
  *   client   the native API                                          node/request/client_session.c
- *   copy     asks for a copy of a shard's state                      node/net/copy_session.c
+ *   snapshot asks for a snapshot of a shard's state                  node/net/snapshot_session.c
  * node.c gives the listener a row for each kind (struct session_ops). */
 #ifndef MQ_NODE_SESSION_H
 #define MQ_NODE_SESSION_H
 
-#include "node/net/connection.h"
-#include "node/net/places.h"
+#include "proto/net/connection.h"
+#include "proto/net/slots.h"
 #include "raft/host.h"
 
 /* A client whose commands cost more is not read until some are answered; in rows,
@@ -27,13 +27,13 @@ enum session_kind {
     SESSION_PENDING = 0,
     SESSION_PEER,
     SESSION_CLIENT,
-    SESSION_COPY,
+    SESSION_SNAPSHOT,
     SESSION_KINDS
 };
 
 /* A function may be NULL. */
 struct session_ops {
-    /* The other side has shown who it is. NULL: the session gets a place of its kind. Otherwise
+    /* The other side has shown who it is. NULL: the session gets a slot of its kind. Otherwise
      * the reason why it may not, which the session has been told. */
     const char *(*ready)(struct session *s);
     enum status (*frame)(struct session *s, const struct frame *f);
@@ -48,9 +48,9 @@ struct session {
     struct listener *listener;
     void *arg; /* of its kind: the noun that takes its frames */
     enum session_kind kind;
-    struct list link;   /* listener->sessions */
-    struct place place; /* listener->places[kind] */
-    uint64_t number;    /* in this life of the node */
+    struct list link; /* listener->sessions */
+    struct slot slot; /* listener->slots[kind] */
+    uint64_t number;  /* in this life of the node */
     struct tls_identity identity;
     bool local; /* unix socket */
     bool greeted;
@@ -68,8 +68,8 @@ struct session {
     bool postponed;                /* some of its requests are REQUEST_POSTPONED */
     char feed[NAME_MAX_BYTES + 1]; /* of a subscriber: the host it says it is */
     struct list subscriber_link;
-    /* copy */
-    struct copy_source *source;
+    /* snapshot */
+    struct snapshot_source *source;
     bool sending;
     bool copied; /* some of the state has left */
     bool denied; /* has been told so; a client: what it must hear has been sent */

@@ -4,7 +4,7 @@
 
 #include "base/log_line.h"
 #include "node/events.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "proto/api.pb-c.h"
 #include "proto/unpack.h"
@@ -108,8 +108,8 @@ void audit_describe_request(uint32_t op, struct bytes payload, struct sentence *
 
 /* ---- how many lines ---- */
 
-bool audit_share_take(struct audit_share *s, uint64_t now_ms, unsigned lines_max,
-                      unsigned *out_omitted)
+bool audit_allowance_take(struct audit_allowance *s, uint64_t now_ms, unsigned lines_max,
+                          unsigned *out_omitted)
 {
     if (now_ms - s->since_ms >= AUDIT_WINDOW_MS) {
         s->since_ms = now_ms;
@@ -125,14 +125,14 @@ bool audit_share_take(struct audit_share *s, uint64_t now_ms, unsigned lines_max
     return true;
 }
 
-static struct audit_share *share_of(struct audit_share shares[AUDIT_SHARES],
-                                    const struct tls_identity *i)
+static struct audit_allowance *allowance_of(struct audit_allowance allowances[AUDIT_ALLOWANCES],
+                                            const struct tls_identity *i)
 {
     uint32_t h = (uint32_t)i->kind;
     for (const char *c = i->name; *c != '\0'; c++) {
         h = h * 31 + (uint8_t)*c;
     }
-    return &shares[h % AUDIT_SHARES];
+    return &allowances[h % AUDIT_ALLOWANCES];
 }
 
 /* ---- the line ---- */
@@ -141,8 +141,8 @@ void audit_changed(struct audit *a, const struct tls_identity *who, const char *
                    const char *what, const char *outcome)
 {
     unsigned omitted;
-    if (!audit_share_take(share_of(a->changed, who), a->self->loop->now_ms, AUDIT_CHANGED_MAX,
-                          &omitted)) {
+    if (!audit_allowance_take(allowance_of(a->changed, who), a->self->loop->now_ms,
+                              AUDIT_CHANGED_MAX, &omitted)) {
         return;
     }
     log_info(
@@ -161,8 +161,8 @@ void audit_refused(struct audit *a, const struct tls_identity *who, const char *
                    const char *what, enum status status)
 {
     unsigned omitted;
-    if (audit_share_take(share_of(a->refused, who), a->self->loop->now_ms, AUDIT_REFUSED_MAX,
-                         &omitted)) {
+    if (audit_allowance_take(allowance_of(a->refused, who), a->self->loop->now_ms,
+                             AUDIT_REFUSED_MAX, &omitted)) {
         log_warn(
             "event=request.refused message=MQ-REQUEST-DENIED identity=%s/%s serial=%s "
             "address=%s request=\"%s\" status=%s omitted=%u",
@@ -171,15 +171,15 @@ void audit_refused(struct audit *a, const struct tls_identity *who, const char *
     }
 }
 
-void audit_copy(struct audit *a, const struct tls_identity *who, const char *address,
-                shard_id shard)
+void audit_snapshot(struct audit *a, const struct tls_identity *who, const char *address,
+                    shard_id shard)
 {
     char what[64];
     struct sentence text;
     if (who->kind == TLS_NODE) {
-        return; /* nodes fetch copies all the time */
+        return; /* nodes fetch snapshots all the time */
     }
     sentence_init(&text, what, sizeof(what));
-    sentence_add(&text, "copy of shard %u", shard);
+    sentence_add(&text, "snapshot of shard %u", shard);
     audit_changed(a, who, address, what, "begun");
 }

@@ -15,7 +15,7 @@
 #include "base/sentence.h"
 #include "node/rights.h"
 
-#define AUDIT_SHARES      64u /* two identities share one if their hashes are equal */
+#define AUDIT_ALLOWANCES  64u /* two identities share one if their hashes are equal */
 #define AUDIT_WINDOW_MS   10000u
 #define AUDIT_REFUSED_MAX 5u    /* lines of an identity in a window */
 #define AUDIT_CHANGED_MAX 1000u /* somebody may import a list of users */
@@ -24,18 +24,18 @@ struct self;
 
 struct audit { /* zeroed, but for self */
     struct self *self;
-    struct audit_share {
+    struct audit_allowance {
         uint64_t since_ms;
         unsigned lines, omitted;
-    } refused[AUDIT_SHARES], changed[AUDIT_SHARES];
+    } refused[AUDIT_ALLOWANCES], changed[AUDIT_ALLOWANCES];
 };
 
 /* Says "report: user anna, store dovecot-bj" of a message whose one field `body` has a name. Values
  * are left out. */
 void audit_describe(const ProtobufCMessage *m, struct sentence *s);
 /* True: there may be one more line, and *out_omitted lines were left out since the last one. */
-bool audit_share_take(struct audit_share *s, uint64_t now_ms, unsigned lines_max,
-                      unsigned *out_omitted);
+bool audit_allowance_take(struct audit_allowance *s, uint64_t now_ms, unsigned lines_max,
+                          unsigned *out_omitted);
 
 /* The same of a whole request; op: mq.Op. */
 void audit_describe_request(uint32_t op, struct bytes payload, struct sentence *s);
@@ -44,8 +44,8 @@ void audit_refused(struct audit *a, const struct tls_identity *who, const char *
                    const char *what, enum status status);
 void audit_changed(struct audit *a, const struct tls_identity *who, const char *address,
                    const char *what, const char *outcome);
-/* A client gets a copy of a shard's whole state. */
-void audit_copy(struct audit *a, const struct tls_identity *who, const char *address,
-                shard_id shard);
+/* A client gets a snapshot of a shard's whole state. */
+void audit_snapshot(struct audit *a, const struct tls_identity *who, const char *address,
+                    shard_id shard);
 
 #endif

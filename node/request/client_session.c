@@ -5,7 +5,7 @@
 #include "base/log_line.h"
 #include "base/version.h"
 #include "node/config.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/events.h"
 #include "node/request/service.h"
 #include "node/self.h"
@@ -21,7 +21,7 @@ static const char *check_hello(const struct session *s, const Mq__ClientHello *h
     }
     if (h->cluster_id.len != 0 &&
         (h->cluster_id.len != 16 ||
-         memcmp(h->cluster_id.data, s->self->founding->cluster.bytes, 16) != 0)) {
+         memcmp(h->cluster_id.data, s->self->layout->cluster.bytes, 16) != 0)) {
         *out_why = STATUS_WRONG_CLUSTER;
         return "client of another cluster";
     }
@@ -39,7 +39,7 @@ static enum status send_hello(struct session *s)
     uint8_t packed[512];
     own.version = WIRE_VERSION;
     own.software = software;
-    own.cluster_id = (ProtobufCBinaryData){16, s->self->founding->cluster.bytes};
+    own.cluster_id = (ProtobufCBinaryData){16, s->self->layout->cluster.bytes};
     own.node = s->self->config->name;
     size_t size = mq__client_hello__pack(&own, packed);
     return connection_send_frame(&s->connection, FRAME_CLIENT_HELLO, (struct bytes){packed, size},
@@ -68,8 +68,7 @@ static enum status on_hello(struct session *s, const struct frame *f)
     }
     s->greeted = true;
     connection_set_established(&s->connection, 0);
-    /* The notifier comes to the local socket every two seconds. */
-    log_line(s->identity.kind == TLS_OPERATOR && !s->local ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG,
+    log_line(s->identity.kind == TLS_OPERATOR ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG,
              "event=client.connected address=%s identity=%s/%s serial=%s", s->connection.address,
              tls_identity_kind_name(s->identity.kind), s->identity.name, s->identity.serial);
     return st;

@@ -115,7 +115,7 @@ static bool audited(const Mq__Command *c)
     switch (c->body_case) {
         case MQ__COMMAND__BODY_USER_ASSIGN:
         case MQ__COMMAND__BODY_OWNER:
-        case MQ__COMMAND__BODY_FOUNDING:
+        case MQ__COMMAND__BODY_LAYOUT:
         case MQ__COMMAND__BODY_SETTING_SET:
         case MQ__COMMAND__BODY_QUEUE_FORGET:
         case MQ__COMMAND__BODY_STORE_FORGET:
@@ -165,7 +165,7 @@ enum status command_check(struct bytes command, const struct asker *a,
         *out_needs =
             (struct command_needs){command_level(m), command_cost(m, command.size), audited(m),
                                    m->body_case == MQ__COMMAND__BODY_LEASE_ACQUIRE,
-                                   m->body_case == MQ__COMMAND__BODY_FOUNDING};
+                                   m->body_case == MQ__COMMAND__BODY_LAYOUT};
         s = rights_command(a, m, e);
     }
     arena_reset(&arena);

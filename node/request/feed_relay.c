@@ -7,7 +7,7 @@
 #include "node/config.h"
 #include "node/data/cluster_config.h"
 #include "node/data/feed_table.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/request/request.h"
 #include "node/self.h"

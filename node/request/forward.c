@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/must.h"
-#include "node/data/founding.h"
-#include "node/loop.h"
+#include "node/data/layout.h"
+#include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
 #include "proto/client.h"
@@ -71,7 +71,7 @@ void forward_refuse(struct request *r)
 
 void forward_or_wait(struct request *r, node_id to)
 {
-    const struct founding_node *self = r->service->self->me;
+    const struct layout_node *self = r->service->self->me;
     if (self->role == ROLE_WITNESS) {
         forward_refuse(r);
     } else if (to == 0 || to == self->node || forward_send(r, to) != OK) {

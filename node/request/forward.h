@@ -13,7 +13,7 @@ void forward_or_wait(struct request *r, node_id to);
 /* Refuses a request because this node is a witness: no other node believes it in whose name it
  * asks. The client goes on to the next node. */
 void forward_refuse(struct request *r);
-/* FRAME_FORWARD_RESPONSE. */
+/* FRAME_FORWARD_RESPONSE. MALFORMED: close the connection. */
 enum status forward_answered(struct service *s, node_id from, const struct frame *f);
 /* This channel is closed. A command that was sent over it has an unknown outcome; a query is tried
  * again. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/must.h"
-#include "node/data/founding.h"
+#include "node/data/layout.h"
 #include "node/events.h"
 #include "node/net/link.h"
 #include "node/request/forward.h"

@@ -12,7 +12,7 @@
 
 /* Pure. */
 bool hint_is_for(const Mq__Event *e, const char *store);
-enum status hint_receive(struct service *s, const struct frame *f);
+enum status hint_receive(struct service *s, const struct frame *f); /* MALFORMED */
 void hint_touch(struct request *r);
 void hint_subscribe(struct request *r);
 

@@ -9,9 +9,9 @@
 #include "base/must.h"
 #include "node/data/cluster_config.h"
 #include "node/data/data_directory.h"
-#include "node/data/founder.h"
+#include "node/data/bootstrap.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/request/audit.h"
 #include "node/request/route.h"
 #include "node/self.h"
@@ -188,8 +188,8 @@ static const char *message_of(enum status s)
 
 static const char *text_of(const struct request *r, enum status s)
 {
-    if (s == STATUS_NO_LEADER && !r->service->self->data->founded) {
-        return r->service->founder->text;
+    if (s == STATUS_NO_LEADER && !r->service->self->data->bootstrapped) {
+        return r->service->bootstrap->text;
     }
     switch (s) {
         case STATUS_NO_LEADER:
@@ -236,9 +236,9 @@ static void send_answer(struct request *r, const struct response *a)
                                                ? a->message_id
                                                : message_of(a->status));
     }
-    const struct founding_node *leader =
+    const struct layout_node *leader =
         a->leader == NULL
-            ? founding_find_node(service->self->founding, shards_leader(service->shards, r->shard))
+            ? layout_find_node(service->self->layout, shards_leader(service->shards, r->shard))
             : NULL;
     h.leader = (char *)(uintptr_t)(a->leader != NULL ? a->leader
                                    : leader != NULL  ? leader->name

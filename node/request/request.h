@@ -28,7 +28,7 @@
 struct admin;
 struct cluster_config;
 struct feed_table;
-struct founder;
+struct bootstrap;
 struct links;
 struct listener;
 struct request;
@@ -51,7 +51,7 @@ struct service {
     struct shards *shards;
     struct feed_table *feeds;
     struct cluster_config *cluster_config;
-    const struct founder *founder;          /* says why a node has no shards yet */
+    const struct bootstrap *bootstrap;      /* says why a node has no shards yet */
     void (*admin_start)(struct request *r); /* OP_ADMIN */
     struct admin *admin;                    /* its noun */
     /* its own */

@@ -7,7 +7,7 @@
 #include "base/must.h"
 #include "node/data/cluster_config.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/request/forward.h"
 #include "node/self.h"
 #include "proto/refusal.h"

@@ -23,7 +23,7 @@ void request_confirm_level(struct request *r);
 bool request_is_newcomer(const struct request *r);
 void request_newcomer(struct request *r);
 /* Why a request waits that got no position to read at. A shard without state says NOT_FOUND, which
- * a client would take for an answer. */
+ * a client would take for an answer. That becomes BUSY, and NOT_LEADER becomes NO_LEADER. */
 enum status request_wait_status(enum status of_read);
 
 #endif

@@ -36,7 +36,7 @@ static void answer_nothing(struct request *r)
 {
     struct response nothing = {.outcome = MQ__OUTCOME__OUTCOME_APPLIED, .status = OK};
     const struct service *s = r->service;
-    if (user_rule_shard(&s->cluster_config->user_shards, shards_founding(s->shards), r->user,
+    if (user_rule_shard(&s->cluster_config->user_shards, shards_layout(s->shards), r->user,
                         r->asker.identity.site) == SHARD_DIRECTORY) {
         request_refuse(r, STATUS_NOT_FOUND,
                        "no rule gives this user a shard. What to do: clusterctl user assign");

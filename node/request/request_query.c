@@ -9,7 +9,7 @@
 #include "base/must.h"
 #include "node/data/replica.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/request/forward.h"
 #include "node/self.h"
@@ -43,7 +43,7 @@ static uint64_t age_of(const struct request *r, const struct node_shard *ns)
     return UINT64_MAX;
 }
 
-/* A query that reads a whole store has a thread of its own, one in a node, so that other reads go
+/* A query that reads a whole db has a thread of its own, one in a node, so that other reads go
  * on. True: it is under way. */
 static bool scrub_start(struct request *r, struct node_shard *ns)
 {
@@ -80,7 +80,7 @@ static void on_queried(struct job *j)
         request_wait(r, STATUS_BUSY);
         return;
     }
-    if (r->look.status == STATUS_CLOSED) { /* a copy replaces the state just now */
+    if (r->look.status == STATUS_CLOSED) { /* a snapshot replaces the state just now */
         request_wait(r, STATUS_BUSY);
         return;
     }
@@ -142,7 +142,7 @@ static void query_here(struct request *r, struct node_shard *ns)
 
 /* True: this node keeps the state of the shard, or will. A witness keeps only that of the
  * directory. */
-static bool keeps(const struct founding_node *node, const Mq__FoundingShard *record)
+static bool keeps(const struct layout_node *node, const Mq__LayoutShard *record)
 {
     for (size_t i = 0; node != NULL && i < record->n_members; i++) {
         if (record->members[i]->node == node->node) {
@@ -153,17 +153,17 @@ static bool keeps(const struct founding_node *node, const Mq__FoundingShard *rec
 }
 
 /* A node that has the state: the leader, otherwise any member to which there is a link. */
-static node_id holder_of(const struct service *s, const Mq__FoundingShard *record)
+static node_id holder_of(const struct service *s, const Mq__LayoutShard *record)
 {
-    const struct founding *founding = s->self->founding;
+    const struct layout *layout = s->self->layout;
     node_id leader = shards_leader(s->shards, record->shard);
-    if (leader != s->self->me->node && keeps(founding_find_node(founding, leader), record)) {
+    if (leader != s->self->me->node && keeps(layout_find_node(layout, leader), record)) {
         return leader;
     }
     for (size_t i = 0; i < record->n_members; i++) {
         node_id member = record->members[i]->node;
         struct link *l = links_find(s->links, member);
-        if (l != NULL && l->up && keeps(founding_find_node(founding, member), record)) {
+        if (l != NULL && l->up && keeps(layout_find_node(layout, member), record)) {
             return member;
         }
     }
@@ -174,7 +174,7 @@ void request_query(struct request *r)
 {
     struct service *s = r->service;
     struct node_shard *ns = shards_find(s->shards, r->shard);
-    const Mq__FoundingShard *record = shards_record(s->shards, r->shard);
+    const Mq__LayoutShard *record = shards_record(s->shards, r->shard);
     if (ns != NULL && ns->replica != NULL) {
         query_here(r, ns);
     } else if (record == NULL) {

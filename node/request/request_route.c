@@ -7,7 +7,7 @@
 
 #include "base/must.h"
 #include "node/data/shards.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/request/route.h"
 #include "node/self.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 
-static struct route *place_of(struct route *routes, struct bytes user)
+static struct route *slot_of(struct route *routes, struct bytes user)
 {
     uint64_t h = hash_bytes(HASH_START, user.data, user.size);
     return &routes[(h ^ (h >> 32)) % ROUTES_N];
@@ -12,7 +12,7 @@ static struct route *place_of(struct route *routes, struct bytes user)
 
 struct route *route_find(struct route *routes, struct bytes user)
 {
-    struct route *at = place_of(routes, user);
+    struct route *at = slot_of(routes, user);
     bool same = at->shard_plus_one != 0 && at->size == user.size &&
                 memcmp(at->user, user.data, user.size) == 0;
     return same ? at : NULL;
@@ -20,7 +20,7 @@ struct route *route_find(struct route *routes, struct bytes user)
 
 void route_put(struct route *routes, struct bytes user, shard_id shard)
 {
-    struct route *at = place_of(routes, user);
+    struct route *at = slot_of(routes, user);
     if (user.size <= sizeof(at->user)) {
         at->shard_plus_one = shard + 1;
         at->size = (uint8_t)user.size;

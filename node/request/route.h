@@ -6,7 +6,7 @@
 #include "base/buffer.h"
 #include "base/identity.h"
 
-#define ROUTES_N 16384u /* one place for each hash of a name */
+#define ROUTES_N 16384u /* one slot for each hash of a name */
 
 struct route { /* zeroed = empty */
     uint32_t shard_plus_one;

@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "base/log_line.h"
-#include "base/share.h"
+#include "base/allowance.h"
 #include "node/config.h"
 #include "node/data/cluster_config.h"
-#include "node/data/founder.h"
-#include "node/data/layout.h"
+#include "node/data/bootstrap.h"
+#include "node/data/layout_watch.h"
 #include "node/data/user_rule.h"
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/net/listener.h"
 #include "node/request/command_check.h"
@@ -58,7 +58,7 @@ void service_deinit(struct service *s)
 /* The clients of one certificate may together have as much waiting as is still free, as in the
  * shard (shard_write.c). While half of the room is free they can't exceed that, so nothing is added
  * up. */
-static bool shares_allow(const struct service *s, const struct session *from, size_t bytes)
+static bool allowances_allow(const struct service *s, const struct session *from, size_t bytes)
 {
     const struct config *c = s->self->config;
     uint64_t all_bytes = s->bytes + s->held_bytes;
@@ -67,14 +67,14 @@ static bool shares_allow(const struct service *s, const struct session *from, si
         (s->requests_n >= c->node_requests_max / 2 || all_bytes + bytes >= c->node_bytes_max / 2)) {
         own = listener_under_way(s->listener, from);
     }
-    return share_allows(own.requests, s->requests_n, c->node_requests_max, 1) &&
-           share_allows(own.bytes, all_bytes, c->node_bytes_max, bytes);
+    return allowance_allows(own.requests, s->requests_n, c->node_requests_max, 1) &&
+           allowance_allows(own.bytes, all_bytes, c->node_bytes_max, bytes);
 }
 
 static enum status admit(struct service *s, const struct session *from, size_t bytes)
 {
     const struct config *c = s->self->config;
-    if (!shares_allow(s, from, bytes)) {
+    if (!allowances_allow(s, from, bytes)) {
         return STATUS_OVERLOAD;
     }
     if (from->kind == SESSION_CLIENT && (from->requests_n >= c->client_requests_max ||
@@ -85,9 +85,9 @@ static enum status admit(struct service *s, const struct session *from, size_t b
 }
 
 /* The directory would take a layout that no node can put in force. */
-static enum status check_layout(const struct service *s, const Mq__Founding *next, struct error *e)
+static enum status check_layout(const struct service *s, const Mq__Layout *next, struct error *e)
 {
-    const Mq__Founding *now = s->self->founding->message;
+    const Mq__Layout *now = s->self->layout->message;
     if (next->version > now->version + 1 || s->self->me->role == ROLE_WITNESS) {
         return error_set(e, STATUS_BUSY,
                          "this node cannot sign that layout. What to do: ask another");
@@ -96,15 +96,15 @@ static enum status check_layout(const struct service *s, const Mq__Founding *nex
         user_rules_check(&s->cluster_config->user_shards, next, e) != OK) {
         return error_set(e, STATUS_CONFLICT, "the setting users.shard still names that shard");
     }
-    return founding_check_next(now, next, e);
+    return layout_check_next(now, next, e);
 }
 
 /* The first node does that, before it forwards the command. */
 static enum status sign_layout(struct request *r, struct error *e)
 {
     Mq__Command *c = unpack(&mq__command__descriptor, NULL, r->payload, FIELDS_LONG_MAX);
-    enum status s = c != NULL ? check_layout(r->service, c->founding, e) : STATUS_NO_MEMORY;
-    struct block *b = s == OK ? layout_command(r->service->self, c->founding) : NULL;
+    enum status s = c != NULL ? check_layout(r->service, c->layout, e) : STATUS_NO_MEMORY;
+    struct block *b = s == OK ? layout_command(r->service->self, c->layout) : NULL;
     mq__command__free_unpacked(c, NULL);
     if (b == NULL) {
         return e->status != OK ? s : error_set(e, STATUS_NO_MEMORY, "out of memory");
@@ -144,7 +144,7 @@ static enum status check_query(struct request *r, struct error *e)
 
 static bool another_serves(const struct service *s)
 {
-    const struct founding *f = s->self->founding;
+    const struct layout *f = s->self->layout;
     for (uint32_t i = 0; i < f->nodes_n; i++) {
         const struct link *l = links_find(s->links, f->nodes[i].node);
         if (l != NULL && l->up && f->nodes[i].role == ROLE_DATA && !f->nodes[i].joining) {
@@ -159,7 +159,7 @@ static bool sends_away(struct request *r)
 {
     struct session *from = r->origin;
     if (from->kind != SESSION_CLIENT || r->header.op == MQ__OP__OP_ADMIN ||
-        !(r->service->founder->replaced ||
+        !(r->service->bootstrap->replaced ||
           (r->service->self->me->joining && another_serves(r->service)))) {
         return false;
     }

@@ -7,11 +7,12 @@
 #include "node/request/request.h"
 #include "node/request/request_advance.h"
 
-enum status service_init(struct service *s);
+enum status service_init(struct service *s); /* NO_MEMORY */
 void service_deinit(struct service *s);
-/* FRAME_CLIENT_REQUEST of a client or FRAME_FORWARD of a peer. MALFORMED: close the connection. */
+/* FRAME_CLIENT_REQUEST of a client or FRAME_FORWARD of a peer. MALFORMED: close the connection.
+ * CLOSED or FULL: a refusal could not be sent. */
 enum status service_receive(struct service *s, struct session *from, const struct frame *f);
-/* Refuses a FRAME_FORWARD with DENIED, whatever it asks. */
+/* Refuses a FRAME_FORWARD with DENIED, whatever it asks. Errors: as above. */
 enum status service_deny(struct session *from, const struct frame *f);
 /* Deadlines and retries. */
 void service_tick(struct service *s, uint64_t now_ms);

@@ -24,7 +24,8 @@ enum candidate_verdict candidate_check(const struct candidate *c, enum candidate
         case CANDIDATE_ALIVE:
             return verdict(c->contact_age_ms <= CANDIDATE_CONTACT_MS);
         case CANDIDATE_GOOD:
-            return c->copy != NULL ? verdict(c->copy->state == SHARD_RUNNING) : CANDIDATE_NOT_KNOWN;
+            return c->replica != NULL ? verdict(c->replica->state == SHARD_RUNNING)
+                                      : CANDIDATE_NOT_KNOWN;
         case CANDIDATE_CAUGHT_UP:
             return c->lag_known ? verdict(c->lag_entries <= CANDIDATE_LAG_ENTRIES)
                                 : CANDIDATE_NOT_KNOWN;
@@ -53,11 +54,12 @@ void candidate_reason(const struct candidate *c, enum candidate_check check, str
             }
             break;
         case CANDIDATE_GOOD:
-            sentence_add(s, "its copy: ");
-            if (c->copy == NULL) {
+            sentence_add(s, "its replica: ");
+            if (c->replica == NULL) {
                 sentence_add(s, "not known");
             } else {
-                words_of_replica(c->copy->state, c->copy->copied_percent, c->copy->details, s);
+                words_of_replica(c->replica->state, c->replica->fetched_percent,
+                                 c->replica->details, s);
             }
             break;
         case CANDIDATE_CAUGHT_UP:
@@ -124,7 +126,7 @@ void candidate_seen(const struct observation *o, const struct observed_shard *s,
         .votes = r->voter,
         .keeps = role == ROLE_DATA || (role == ROLE_WITNESS && s->shard == SHARD_DIRECTORY),
         .contact_age_ms = contact_age_ms(o, s, r),
-        .copy = r->known ? r : NULL,
+        .replica = r->known ? r : NULL,
         .lag_known = leads || r->lag_known,
         .lag_entries = leads ? 0 : r->lag_entries,
         .reach_known = o->nodes[r->place].speaks,

@@ -14,7 +14,7 @@ enum candidate_check {
     CANDIDATE_VOTES,     /* it is a voter */
     CANDIDATE_KEEPS,     /* it keeps the state: a witness of mail only votes */
     CANDIDATE_ALIVE,     /* it answered the leader lately */
-    CANDIDATE_GOOD,      /* its copy is in order */
+    CANDIDATE_GOOD,      /* its replica is in order */
     CANDIDATE_CAUGHT_UP, /* it has nearly all entries */
     CANDIDATE_REACHES,   /* it reaches a majority of voters */
     CANDIDATE_CHECKS
@@ -22,8 +22,8 @@ enum candidate_check {
 
 struct candidate {
     bool votes, keeps;
-    uint64_t contact_age_ms;             /* AGE_UNKNOWN: not in contact */
-    const struct observed_replica *copy; /* as it says itself; NULL: not known */
+    uint64_t contact_age_ms;                /* AGE_UNKNOWN: not in contact */
+    const struct observed_replica *replica; /* as it says itself; NULL: not known */
     bool lag_known;
     uint64_t lag_entries;
     bool reach_known;

@@ -18,7 +18,7 @@
 
 struct durability { /* zeroed: answers wait */
     bool fallen;
-    uint64_t troubled_ms, quiet_ms;
+    uint64_t problem_ms, quiet_ms;
 };
 
 /* late_ms: for how long the best other site has been silent or has lacked an entry. */

@@ -52,7 +52,7 @@ static const char *over(const struct early_campaign *c, const struct early_view 
         return "there is a leader";
     }
     if (v->installing) {
-        return "a copy is being installed";
+        return "a snapshot is being installed";
     }
     if (!v->voter) {
         return "this replica has no vote";
@@ -97,7 +97,7 @@ struct early_decision early_decide(const struct early_campaign *c, const struct 
         return wait_until(due, promised ? "another was promised the vote" : "others go before");
     }
     if (!v->candidate && v->last_stored < v->last_index) {
-        return now_ms >= due + EARLY_STORE_MS
+        return now_ms >= due + EARLY_LOG_MS
                    ? stop("the own log is too slow to become durable")
                    : wait_until(now_ms + 1, "the own log is not durable yet");
     }

@@ -17,7 +17,7 @@
 #define EARLY_STAGGER_MS 25u /* at least this long between two ranks */
 #define EARLY_AGAIN_MS   10u /* at least this long between two rounds of one rank's turn */
 #define EARLY_FIRES_MAX  12u
-#define EARLY_STORE_MS   50u /* the own log is waited for this long */
+#define EARLY_LOG_MS     50u /* the own log is waited for this long */
 
 /* One voter of the shard, as its followers see it. */
 struct early_voter {

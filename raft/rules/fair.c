@@ -52,7 +52,7 @@ static void become_first(struct fair_queue *q, struct fair_item *i, uint64_t sta
     list_push_back(&q->buckets[i->client % FAIR_BUCKETS], &i->bucket);
 }
 
-/* The place of a client in the tables. Client numbers begin at 1 on each node, with the node in the
+/* The slot of a client in the tables. Client numbers begin at 1 on each node, with the node in the
  * highest bits. Mixing the bits spreads them evenly. */
 static unsigned place_of(uint64_t client)
 {

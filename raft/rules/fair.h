@@ -31,7 +31,7 @@ struct fair_queue {
     struct list buckets[FAIR_BUCKETS]; /* the same, by client */
     uint64_t clock;                    /* start of the last one that had its turn */
     uint64_t served[FAIR_SERVED];      /* until when clients were whose last item has left; some
-                                          share a place, and are then served as one */
+                                          share a slot, and are then served as one */
 };
 
 void fair_init(struct fair_queue *q);

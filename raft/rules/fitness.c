@@ -4,7 +4,7 @@
 const char *handover_text(enum handover why)
 {
     static const char *const texts[HANDOVER_COUNT] = {"nothing hinders it",
-                                                      "its store can't be used",
+                                                      "its database can't be used",
                                                       "its disk is full",
                                                       "its disk does not answer",
                                                       "its apply thread does not move",
@@ -20,7 +20,7 @@ const char *handover_text(enum handover why)
 static enum handover find(const struct fitness_view *v)
 {
     if (v->lost) {
-        return HANDOVER_STORE;
+        return HANDOVER_DB;
     }
     if (v->full_ms >= v->election_timeout_ms) {
         return HANDOVER_SPACE;

@@ -1,4 +1,4 @@
-/* Whether a replica can do a leader's work: its log, its apply thread, its disk space, its store
+/* Whether a replica can do a leader's work: its log, its apply thread, its disk space, its db
  * and its clock must be in order.
  *
  * With each tick the shard describes what it sees -> fitness_look() names what hinders it -> every

@@ -55,7 +55,7 @@ struct keep_levels keep_levels(const struct keep_voter *voters, unsigned n, uint
     struct keep_levels l = {commit, least(safe(voters, n), commit), commit};
     for (unsigned i = 0; i < n; i++) {
         const struct keep_voter *v = &voters[i];
-        uint64_t needs = v->copying > v->match ? v->copying : v->match;
+        uint64_t needs = v->fetching > v->match ? v->fetching : v->match;
         l.lowest = least(l.lowest, needs);
         l.reached = v->data && v->reached ? least(l.reached, needs) : l.reached;
     }
@@ -92,6 +92,6 @@ uint64_t keep_lost(const struct keep_lost *v)
     if (v->held_bytes <= v->limit_bytes) {
         return 0;
     }
-    bool joins = v->copying != 0 && v->copy_held_bytes <= v->copy_limit_bytes;
-    return joins ? least(to, v->copying) : to;
+    bool joins = v->fetching != 0 && v->snapshot_held_bytes <= v->snapshot_limit_bytes;
+    return joins ? least(to, v->fetching) : to;
 }

@@ -1,9 +1,9 @@
 /* Which entries stay in a log after a checkpoint, because others may need them.
  *
- * If a data replica cuts too early, another one needs a copy of the whole state. If a witness cuts
- * too early, mail may be lost. A witness keeps no state, so the entries that it cuts exist only on
- * data replicas. When those are destroyed, a majority without these entries is left, and no node
- * can go on.
+ * If a data replica cuts too early, another one needs a snapshot of the whole state. If a witness
+ * cuts too early, mail may be lost. A witness keeps no state, so the entries that it cuts exist
+ * only on data replicas. When those are destroyed, a majority without these entries is left, and no
+ * node can go on.
  *
  * The leader knows how far each voter is. With its AppendEntries it sends three levels to all
  * members (keep_levels), and each member decides about its own log (keep_after). 0 means "not known
@@ -23,11 +23,11 @@ struct keep_levels {
 };
 
 struct keep_voter {
-    bool data;        /* it keeps the state */
-    bool reached;     /* it is in contact */
-    const char *site; /* borrowed */
-    uint64_t match;   /* on its disk; 0: not known */
-    uint64_t copying; /* index of the copy that it fetches; 0: none */
+    bool data;         /* it keeps the state */
+    bool reached;      /* it is in contact */
+    const char *site;  /* borrowed */
+    uint64_t match;    /* on its disk; 0: not known */
+    uint64_t fetching; /* index of the snapshot that it fetches; 0: none */
 };
 
 /* The levels for a shard's voters, as its leader knows them. Entries above commit are promised to
@@ -53,12 +53,11 @@ bool keep_full(const struct keep_view *v);
 /* A replica that lost its state takes no checkpoint. So its entries hold back the log that all
  * shards of the node share. But it still votes with them, and another voter may need them. */
 struct keep_lost {
-    uint64_t index; /* committed, and on its disk */
-    uint64_t safe;  /* as in keep_levels, with this replica's log not counted */
-    uint64_t
-        copying; /* index of the copy that it fetches; the log must go on from there. 0: none */
-    uint64_t held_bytes, limit_bytes;           /* of the log, by all that it has */
-    uint64_t copy_held_bytes, copy_limit_bytes; /* by what comes after that copy */
+    uint64_t index;    /* committed, and on its disk */
+    uint64_t safe;     /* as in keep_levels, with this replica's log not counted */
+    uint64_t fetching; /* index of the snapshot that it fetches, or 0; the log must go on there */
+    uint64_t held_bytes, limit_bytes;                   /* of the log, by all that it has */
+    uint64_t snapshot_held_bytes, snapshot_limit_bytes; /* by what comes after that snapshot */
 };
 
 /* Entries up to the returned index may go; 0: none. */

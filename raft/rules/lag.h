@@ -1,5 +1,5 @@
-/* How far a copy is behind, whether the lag grows, and when it crosses its limit. The leader
- * samples the lag of each copy once a second. The trend is a line through the samples (least
+/* How far a replica is behind, whether the lag grows, and when it crosses its limit. The leader
+ * samples the lag of each replica once a second. The trend is a line through the samples (least
  * squares). The series is part of the observation, so every node that has one can ask. */
 #ifndef MQ_RAFT_RULES_LAG_H
 #define MQ_RAFT_RULES_LAG_H

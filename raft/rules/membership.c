@@ -10,9 +10,9 @@ static struct tally tally_of(const struct membership_replica *r, unsigned n)
 {
     struct tally t = {0};
     for (unsigned i = 0; i < n; i++) {
-        t.voters += r[i].seat == SEAT_VOTER;
-        t.matching += r[i].seat == SEAT_VOTER && r[i].pace >= PACE_MATCHES;
-        t.wanted += r[i].wish == SEAT_VOTER;
+        t.voters += r[i].role == MEMBERSHIP_VOTER;
+        t.matching += r[i].role == MEMBERSHIP_VOTER && r[i].pace >= PACE_MATCHES;
+        t.wanted += r[i].wish == MEMBERSHIP_VOTER;
     }
     return t;
 }
@@ -22,7 +22,7 @@ static bool site_needs(const struct membership_replica *r, unsigned n, unsigned 
 {
     bool others = false;
     for (unsigned i = 0; i < n; i++) {
-        if (r[i].seat == SEAT_VOTER && r[i].wish == SEAT_VOTER &&
+        if (r[i].role == MEMBERSHIP_VOTER && r[i].wish == MEMBERSHIP_VOTER &&
             strcmp(r[i].site, r[leaver].site) == 0) {
             if (r[i].pace == PACE_CAUGHT_UP) {
                 return false;
@@ -47,28 +47,30 @@ static bool may_lose_vote(const struct membership_replica *r, unsigned n, unsign
 
 /* A voter never becomes a standby in one step. It might be the only one that has this entry. Then
  * it could neither be elected nor vote for another. */
-static enum seat next_seat(const struct membership_replica *r, unsigned n, unsigned i,
-                           const struct tally *t)
+static enum membership_role next_role(const struct membership_replica *r, unsigned n, unsigned i,
+                                      const struct tally *t)
 {
-    if (r[i].seat == SEAT_VOTER) {
-        return r[i].wish != SEAT_VOTER && may_lose_vote(r, n, i, t) ? SEAT_NONE : SEAT_VOTER;
+    if (r[i].role == MEMBERSHIP_VOTER) {
+        return r[i].wish != MEMBERSHIP_VOTER && may_lose_vote(r, n, i, t) ? MEMBERSHIP_NONE
+                                                                          : MEMBERSHIP_VOTER;
     }
-    bool ready = r[i].seat == SEAT_STANDBY && r[i].pace == PACE_CAUGHT_UP;
-    return r[i].wish == SEAT_VOTER && !ready ? SEAT_STANDBY : r[i].wish;
+    bool ready = r[i].role == MEMBERSHIP_STANDBY && r[i].pace == PACE_CAUGHT_UP;
+    return r[i].wish == MEMBERSHIP_VOTER && !ready ? MEMBERSHIP_STANDBY : r[i].wish;
 }
 
-int membership_plan(const struct membership_replica *replicas, unsigned n, enum seat *out_seat)
+int membership_plan(const struct membership_replica *replicas, unsigned n,
+                    enum membership_role *out_role)
 {
     struct tally t = tally_of(replicas, n);
     int best = -1;
     for (unsigned i = 0; i < n && t.matching > t.voters / 2; i++) {
-        enum seat next = next_seat(replicas, n, i, &t);
+        enum membership_role next = next_role(replicas, n, i, &t);
         /* Replicas go before others come, and silent ones go first. */
-        if (next != replicas[i].seat &&
-            (best < 0 || next < *out_seat ||
-             (next == *out_seat && replicas[i].pace < replicas[best].pace))) {
+        if (next != replicas[i].role &&
+            (best < 0 || next < *out_role ||
+             (next == *out_role && replicas[i].pace < replicas[best].pace))) {
             best = (int)i;
-            *out_seat = next;
+            *out_role = next;
         }
     }
     return best;

@@ -1,6 +1,6 @@
 /* The next change of a shard's members (Ongaro's thesis, chapter 4; docs/design/members.md).
  *
- * An operator says which seat each replica should have. The leader gets there one step at a time: a
+ * An operator says which role each replica should have. The leader gets there one step at a time: a
  * new replica becomes a standby, catches up, and then votes. The rule has no memory, so each new
  * leader goes on where the last one stopped. */
 #ifndef MQ_RAFT_RULES_MEMBERSHIP_H
@@ -10,7 +10,7 @@
 
 #define MEMBERSHIP_VOTERS_MIN 3u /* unless the operator wants fewer */
 
-enum seat { SEAT_NONE, SEAT_STANDBY /* gets the log */, SEAT_VOTER };
+enum membership_role { MEMBERSHIP_NONE, MEMBERSHIP_STANDBY /* gets the log */, MEMBERSHIP_VOTER };
 
 /* How well a replica follows the leader. */
 enum pace {
@@ -21,14 +21,15 @@ enum pace {
 };
 
 struct membership_replica {
-    enum seat seat, wish;
+    enum membership_role role, wish;
     enum pace pace;
     bool leads;
     const char *site; /* borrowed */
 };
 
-/* Returns the replica that gets *out_seat now; -1: none. Ask only when the last change and an entry
+/* Returns the replica that gets *out_role now; -1: none. Ask only when the last change and an entry
  * of the leader's term are committed. */
-int membership_plan(const struct membership_replica *replicas, unsigned n, enum seat *out_seat);
+int membership_plan(const struct membership_replica *replicas, unsigned n,
+                    enum membership_role *out_role);
 
 #endif

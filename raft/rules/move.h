@@ -13,7 +13,7 @@ enum move_cause {
  * travel between nodes: only append. */
 enum handover {
     HANDOVER_NONE,
-    HANDOVER_STORE, /* the store is lost */
+    HANDOVER_DB,    /* the db is lost */
     HANDOVER_SPACE, /* writes are refused: no space */
     HANDOVER_LOG,   /* a write of the log has waited too long for its sync */
     HANDOVER_APPLY, /* committed entries have waited too long for the apply thread */

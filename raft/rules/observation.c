@@ -12,7 +12,7 @@ static bool never_heard(const struct observed_node *n, unsigned place)
 
 bool observation_settling(const struct observation *o)
 {
-    return o->founded && o->running_ms < SETTLING_MS;
+    return o->bootstrapped && o->running_ms < SETTLING_MS;
 }
 
 bool observation_awaited(const struct observation *o, unsigned place)
@@ -93,7 +93,7 @@ struct observed_votes observation_votes(const struct observation *o)
 bool observation_majority_heard(const struct observation *o)
 {
     struct observed_votes v = observation_votes(o);
-    return o->quorum || (o->founded && v.heard > v.all / 2);
+    return o->quorum || (o->bootstrapped && v.heard > v.all / 2);
 }
 
 bool observation_alive(const struct observation *o, unsigned place)
@@ -186,7 +186,7 @@ unsigned observation_voters(const struct observed_shard *s)
 bool observation_voter_good(const struct observation *o, const struct observed_replica *r)
 {
     bool settling =
-        observation_settling(o); /* its copies open, and others have not told of theirs */
+        observation_settling(o); /* its replicas open, and others have not told of theirs */
     if (!r->voter) {
         return false;
     }

@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 #include "base/identity.h"
-#include "base/share.h"
+#include "base/allowance.h"
 #include "base/severity.h"
 #include "proto/states.h"
 #include "raft/rules/move.h"
@@ -51,8 +51,8 @@ struct observed_link {
     unsigned breaks; /* how often it was lost in the last minutes, not by a restart of the other */
 };
 
-/* What a node has places or memory for, each with its limits. */
-enum crowd { CROWD_HANDSHAKES, CROWD_NODES, CROWD_CLIENTS, CROWD_COPIES, CROWD_ANSWERS, CROWDS };
+/* What a node has slots or memory for, each with its limits. */
+enum crowd { CROWD_HANDSHAKES, CROWD_NODES, CROWD_CLIENTS, CROWD_SNAPSHOTS, CROWD_ANSWERS, CROWDS };
 
 /* Connections that were ended because there was no room for them. */
 struct observed_crowd {
@@ -67,8 +67,8 @@ struct observed_node {
     char name[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1];
     bool joining;
     bool voteless; /* it has no vote now, whatever its role */
-    enum duty duty;
-    uint64_t until_ms; /* of the duty, Unix time */
+    enum maintenance maintenance;
+    uint64_t until_ms; /* when the maintenance ends, Unix time */
     bool speaks;
     uint64_t said_age_ms; /* since its last words came; 0 for the observer */
     uint64_t up_ms;       /* how long it ran when it said them */
@@ -91,8 +91,8 @@ struct observed_replica {
     /* Reported by its own node; unknown unless `known`. */
     bool known, leads;
     enum shard_state state;
-    unsigned copied_percent; /* while it is installing */
-    char details[128];       /* of the state, for people; may be empty */
+    unsigned fetched_percent; /* while it is installing */
+    char details[128];        /* of the state, for people; may be empty */
     uint64_t term, last_index, applied_index, digest_index;
     uint64_t first_index, commit_index; /* first: the oldest entry of its log; 0: not known */
     uint8_t digest[16];                 /* at digest_index; zeros: it keeps no state */
@@ -125,7 +125,7 @@ struct observed_shard {
     bool protects; /* it refuses writes that only one site would have */
     enum durability_state durability;
     struct {
-        enum share_table table; /* in which the holder has all of its share; SHARE_NONE */
+        enum allowance_table table; /* where its allowance is used up; ALLOWANCE_NONE */
         uint64_t used, max, held;
         char holder[NAME_MAX_BYTES + 1];
     } full;
@@ -139,8 +139,8 @@ struct observed_shard {
 
 struct observation {
     unsigned self;       /* the observer's place */
-    bool founded;        /* false: the cluster does not exist yet */
-    bool replaced;       /* not founded, because others have seen this node with data */
+    bool bootstrapped;   /* false: the cluster does not exist yet */
+    bool replaced;       /* not bootstrapped, because others have seen this node with data */
     uint64_t running_ms; /* for so long the observer has had its shards open */
     bool quorum;         /* a majority confirmed this view just now */
     bool local;          /* none was asked to: the observer's own view is what was wanted */
@@ -155,8 +155,8 @@ struct observation {
     uint32_t level; /* feature level of the cluster; 0 = not known */
 };
 
-/* True when the observer has just started, or the cluster has just been founded. What the observer
- * has not heard is unknown then, and not lost. */
+/* True when the observer has just started, or the cluster has just been bootstrapped. What the
+ * observer has not heard is unknown then, and not lost. */
 bool observation_settling(const struct observation *o);
 /* True when the observer waits for the first words of that node, and no other node misses it. */
 bool observation_awaited(const struct observation *o, unsigned place);
@@ -192,10 +192,10 @@ void observation_leader(const struct observation *o, struct observed_shard *s);
 unsigned observation_voters(const struct observed_shard *s);
 /* A voter that is alive and whose replica is good, as far as is known. */
 bool observation_voter_good(const struct observation *o, const struct observed_replica *r);
-/* True when the copy never votes again: it has lost acknowledged entries, or the others refuse
+/* True when the replica never votes again: it has lost acknowledged entries, or the others refuse
  * it. */
 bool observation_votes_no_more(const struct observed_replica *r);
-/* The copy on a node; NULL = none. */
+/* The replica on a node; NULL = none. */
 const struct observed_replica *observation_replica(const struct observed_shard *s, unsigned place);
 bool observation_same_site(const struct observation *o, unsigned a, unsigned b);
 /* True for the node with the lowest number of its site. So a loop can visit each site once. */

@@ -6,7 +6,7 @@
  * Each entry holds one command and is prepared beforehand. The store commits after the given number
  * of commands. It makes a checkpoint after every 32 MB of freed or allocated pages, and the time
  * includes that sync. The program prints commands per second and microseconds per command. */
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 #include <time.h>
 
@@ -32,7 +32,7 @@ static void on_answer(void *arg, uint64_t index, uint32_t ordinal, enum status s
 
 static void feed(struct rig *r, struct block **log, size_t n, size_t per_commit, const char *what)
 {
-    struct store_sink sink = {on_answer, NULL};
+    struct db_sink sink = {on_answer, NULL};
     double wall = seconds(CLOCK_MONOTONIC);
     double cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     double applying = 0;
@@ -40,12 +40,12 @@ static void feed(struct rig *r, struct block **log, size_t n, size_t per_commit,
     for (size_t i = 0; i < n;) {
         double begin = seconds(CLOCK_MONOTONIC);
         for (size_t j = 0; j < per_commit && i < n; j++, i++) {
-            struct store_entry e = {++r->index, 1, log[i]};
-            CHECK_OK(store_apply(r->store, &e, 1, &sink, NULL));
+            struct db_entry e = {++r->index, 1, log[i]};
+            CHECK_OK(db_apply(r->db, &e, 1, &sink, NULL));
         }
         applying += seconds(CLOCK_MONOTONIC) - begin;
-        struct store_due due;
-        CHECK_OK(store_commit(r->store, &due));
+        struct db_due due;
+        CHECK_OK(db_commit(r->db, &due));
         if (due.dirty_bytes > CHECKPOINT_BYTES) {
             rig_checkpoint(r);
             checkpoints++;

@@ -1,6 +1,6 @@
 /* Runs clusterctl with a fake caller. The fuzz target decides what the nodes answer: it defines
- * caller_call, caller_dial and caller_now_ms. These functions replace ctl/caller.c and
- * ctl/time_limit.c. The rest is the real program. */
+ * caller_call, caller_dial and caller_now_ms. These functions replace ctl/client/caller.c and
+ * ctl/cli/time_limit.c. The rest is the real program. */
 #ifndef MQ_TESTS_ASKED_NODE_H
 #define MQ_TESTS_ASKED_NODE_H
 
@@ -8,8 +8,9 @@
 
 #include <sys/mman.h>
 
-#include "ctl/ctl.h"
-#include "ctl/time_limit.h"
+#include "ctl/client/ctl.h"
+#include "ctl/cli/time_limit.h"
+#include "ctl/program.h"
 
 #define ASKED_NODES      2u
 #define WORDS_MAX        24

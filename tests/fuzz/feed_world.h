@@ -1,27 +1,27 @@
 /* The world of a feed without processes and sockets: its children are ours (in place of
- * node/local/child.c), its connection is the uplink's own client engine, to which we say what the
- * node says, and its time is the loop's, which we move. */
+ * mailhost/process/child.c), its connection is the uplink's own client engine, to which we say what
+ * the node says, and its time is the loop's, which we move. */
 #ifndef MQ_TESTS_FEED_WORLD_H
 #define MQ_TESTS_FEED_WORLD_H
 
 #include "tests/fuzz/answer_source.h"
 
-#include "node/local/child.h"
-#include "node/local/feed_config.h"
-#include "node/local/trouble.h"
-#include "node/local/uplink.h"
+#include "mailhost/process/child.h"
+#include "mailhost/base/feed_config.h"
+#include "mailhost/base/problem.h"
+#include "mailhost/cluster/uplink.h"
 #include "proto/frame.h"
 
 static struct {
     uv_loop_t loop;
     struct uplink uplink;
     struct feed_config config;
-    struct troubles troubles;
+    struct problems problems;
     struct source source;
     struct child *child; /* the one that runs */
 } world;
 
-/* ---- in place of node/local/child.c ---- */
+/* ---- in place of mailhost/process/child.c ---- */
 
 enum status child_start(struct child *c, uv_loop_t *loop, const char *const argv[],
                         uint64_t deadline_ms)
@@ -146,7 +146,7 @@ static void world_open(const uint8_t *in, size_t size)
 {
     struct uuid any = {{0}};
     struct uplink *u = &world.uplink;
-    memset(&world.troubles, 0, sizeof(world.troubles));
+    memset(&world.problems, 0, sizeof(world.problems));
     world.source.at = in;
     world.source.end = in + size;
     CHECK_EQ(uv_loop_init(&world.loop), 0);

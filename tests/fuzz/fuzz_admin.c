@@ -4,7 +4,8 @@
  *   input: u8 who (low 3 bits: a host, operators of three roles, or node 2, which forwards)
  *   then steps: u8 what, u16 size, bytes. The low 4 bits of `what` choose the step:
  *     0..9     a request with the operation of that number and these bytes
- *              (bit 4: of user "ada"; bit 5: of the directory; bit 6: many at once)
+ *              (bit 4: of user "ada"; bit 5: of the directory; bit 6: many at once;
+ *              bit 7: of a shard that does not exist)
  *     10, 11   time passes (bit 4: past every deadline)
  *     12       node 2 says that it leads
  *     13, 14   node 2 answers (bytes: the payload; bit 4: it refuses)
@@ -55,6 +56,8 @@ static bool changes(uint32_t op, struct bytes payload)
     if (op == MQ__OP__OP_ADMIN) {
         Mq__Admin *a = mq__admin__unpack(NULL, payload.size, payload.data);
         yes = a != NULL && (a->body_case == MQ__ADMIN__BODY_USER_ASSIGN ||
+                            a->body_case == MQ__ADMIN__BODY_USER_REMOVE ||
+                            a->body_case == MQ__ADMIN__BODY_USER_RENAME ||
                             a->body_case == MQ__ADMIN__BODY_CONFIG_SET ||
                             (a->body_case == MQ__ADMIN__BODY_SWITCHOVER && a->switchover->apply) ||
                             (a->body_case == MQ__ADMIN__BODY_ENTRY_SKIP && a->entry_skip->apply));
@@ -74,7 +77,7 @@ static void ask(unsigned what, struct bytes payload)
     }
     h.id = ++w.asked;
     h.op = what & 15u;
-    h.shard = (what & 32u) != 0 ? SHARD_DIRECTORY : 1;
+    h.shard = (what & 32u) != 0 ? SHARD_DIRECTORY : (what & 128u) != 0 ? 9 : 1;
     if ((what & 16u) != 0) {
         h.user = user;
     }

@@ -24,6 +24,7 @@
 int LLVMFuzzerInitialize(int *argc, char ***argv);
 int LLVMFuzzerTestOneInput(const uint8_t *in, size_t size);
 
+/* The corpus names a line by its position, so add new lines at the end. */
 static const char *const lines[] = {
     "status",
     "members",
@@ -32,13 +33,13 @@ static const char *const lines[] = {
     "lag --eta --max 1s",
     "explain 1",
     "explain test",
-    "top --once --interval 200ms",
+    "entry skip 1 7 --confirm 1 --reason r",
     "events",
     "events --limit 3 --since 2001-01-01",
     "verify",
     "verify --deep",
-    "switchover 1 --plan",
-    "switchover 1 --to here --confirm test --reason r",
+    "shard lead 1 --plan",
+    "shard lead 1 --to here --confirm 1 --reason r",
     "user assign ada 1 --priority here",
     "user show ada",
     "mailbox list ada",
@@ -68,13 +69,15 @@ static const char *const lines[] = {
     "dict unset shared k",
     "dict inc shared k -9",
     "op list",
-    "op watch --timeout 1s",
-    "op watch n1-1 --timeout 1s",
+    "held list",
+    "home show ada",
     "config get",
     "config get lag_ms",
     "config set lag.limit 1s --plan",
     "config set lag.limit 1s --confirm lag.limit --reason r",
     "config diff",
+    "copy status",
+    "copy check",
 };
 
 static const char *const options[] = {"",        "-o json",         "-o wide",

@@ -8,7 +8,7 @@
  *
  *   input: u8 flags (1: replay), then steps, by their first byte
  *     00..9f   a command built along its descriptor (message_source.h) joins the batch;
- *              odd: in a session (u8 which, u8 sequence)
+ *              odd: in a session (u8 which, u8 sequence); bits 1 and 2 choose the author
  *     a0..bf   raw: u8 size, bytes of the command
  *     c0..cf   u8 n of 1..15, n bytes, u16 times: that many copies of the bytes before a built
  *              command, as one command
@@ -20,7 +20,8 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "tests/fuzz/store_of_everything.h"
+#include "proto/tls.h"
+#include "tests/fuzz/db_of_everything.h"
 
 #define FUZZ_MAP    (256ull << 20)
 #define FILES_MAX   8u
@@ -95,8 +96,8 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     arena_init(&fuzz.source.arena);
     everything_fill(&fuzz.rig, &fuzz.source);
     memcpy(fuzz.base_tokens, fuzz.source.tokens, sizeof(fuzz.base_tokens));
-    store_close(fuzz.rig.store);
-    fuzz.rig.store = NULL;
+    db_close(fuzz.rig.db);
+    fuzz.rig.db = NULL;
     fuzz.rig.options.map_bytes = FUZZ_MAP;
     keep_files();
     fuzz.command = malloc(COMMAND_BYTES_MAX);
@@ -147,17 +148,20 @@ static void on_answer(void *arg, uint64_t index, uint32_t ordinal, enum status s
     block_unref(payload);
 }
 
-/* Takes the block. A level that this version does not know stops a replica, and has to. */
+/* Takes the block. Two entries stop a replica, and have to: one with a level that this version does
+ * not know, and the skip of an entry that the replica has not skipped. */
 static void entry(struct block *b)
 {
     struct batch_header h;
-    struct store_sink sink = {on_answer, NULL};
-    if (batch_decode_header((struct bytes){b->data, b->size}, &h) == STATUS_VERSION) {
+    struct db_sink sink = {on_answer, NULL};
+    enum status s = batch_decode_header((struct bytes){b->data, b->size}, &h);
+    if (s == STATUS_VERSION ||
+        (s == OK && h.skip_index != 0 && h.skip_index != fuzz.rig.index + 1)) {
         block_unref(b);
         return;
     }
-    struct store_entry e = {fuzz.rig.index + 1, 1, b};
-    CHECK_OK(store_apply(fuzz.rig.store, &e, 1, &sink, NULL));
+    struct db_entry e = {fuzz.rig.index + 1, 1, b};
+    CHECK_OK(db_apply(fuzz.rig.db, &e, 1, &sink, NULL));
     fuzz.rig.index++;
     fuzz.log[fuzz.log_n++] = b;
 }
@@ -173,10 +177,23 @@ static void end_batch(void)
     entry(b);
 }
 
+/* The first author has made the store, so only that one may use its session. */
+static struct author author_of(uint8_t step)
+{
+    static const struct {
+        enum tls_identity_kind kind;
+        const char *name;
+    } authors[4] = {{TLS_OPERATOR, "li"}, {TLS_HOST, "mx1"}, {TLS_HOST, "mx2"}, {TLS_NOBODY, ""}};
+    const char *name = authors[step / 2 % 4].name;
+    return (struct author){.kind = (uint8_t)authors[step / 2 % 4].kind,
+                           .name = {(const uint8_t *)name, strlen(name)},
+                           .serial = {(const uint8_t *)"5A0F", 4}};
+}
+
 static void add(uint8_t step, struct bytes command)
 {
     struct source *s = &fuzz.source;
-    struct batch_item item = {.command = command};
+    struct batch_item item = {.command = command, .author = author_of(step)};
     if (step < 0xa0 && step % 2 == 1) {
         item.session = s->tokens[source_byte(s) % SOURCE_TOKENS];
         item.sequence = source_byte(s);
@@ -248,14 +265,14 @@ static void step(void)
 /* The log again, from the start, with no commit in between and no one who waits for answers. */
 static void replay(struct digest wanted)
 {
-    store_close(fuzz.rig.store);
+    db_close(fuzz.rig.db);
     begin();
     for (size_t i = 0; i < fuzz.log_n; i++) {
-        struct store_entry e = {fuzz.rig.index + 1, 1, fuzz.log[i]};
-        CHECK_OK(store_apply(fuzz.rig.store, &e, 1, NULL, NULL));
+        struct db_entry e = {fuzz.rig.index + 1, 1, fuzz.log[i]};
+        CHECK_OK(db_apply(fuzz.rig.db, &e, 1, NULL, NULL));
         fuzz.rig.index++;
     }
-    CHECK(digest_equal(store_position(fuzz.rig.store).digest, wanted));
+    CHECK(digest_equal(db_position(fuzz.rig.db).digest, wanted));
     rig_check_digest(&fuzz.rig);
 }
 
@@ -276,10 +293,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *in, size_t size)
     end_batch();
     rig_check_digest(&fuzz.rig);
     if ((flags & REPLAY) != 0) {
-        replay(store_position(fuzz.rig.store).digest);
+        replay(db_position(fuzz.rig.db).digest);
     }
-    store_close(fuzz.rig.store);
-    fuzz.rig.store = NULL;
+    db_close(fuzz.rig.db);
+    fuzz.rig.db = NULL;
     for (size_t i = 0; i < fuzz.log_n; i++) {
         block_unref(fuzz.log[i]);
     }

@@ -59,6 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         client_written(&c, out.size / 2);
         client_tick(&c, strict ? at * 1000 : at);
     }
+    must(s == OK || client_receive(&c, size, copy, size) == STATUS_CLOSED); /* a failure is final */
     client_disconnected(&c, "end of input");
     client_deinit(&c);
     free(copy);

@@ -1,7 +1,7 @@
 /* Fuzzes mailfeed's configuration file. An accepted file meets the conditions that the rest of the
- * feed relies on. A refusal is a sentence that names the file. "@" stands for an existing
- * executable file, so that an input does not depend on this machine. */
-#include "node/local/feed_config.h"
+ * feed relies on. A refusal is a sentence that names the file. "@" behind a blank stands for an
+ * existing executable file, so that an input does not depend on this machine. */
+#include "mailhost/base/feed_config.h"
 
 #include <netinet/in.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 
 #include "base/address.h"
 #include "base/must.h"
-#include "node/local/local_address.h"
+#include "mailhost/base/local_address.h"
 
 #define PROGRAM         "/bin/sh"
 #define SIZE_MAX_FUZZED 65536u
@@ -57,7 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     FILE *out = fd >= 0 ? fdopen(fd, "w") : NULL;
     must(out != NULL);
     for (size_t i = 0; i < size; i++) {
-        if (data[i] == '@') {
+        if (data[i] == '@' && i > 0 && data[i - 1] == ' ') {
             fputs(PROGRAM, out);
         } else {
             fputc(data[i], out);

@@ -34,7 +34,7 @@ static void check_table(void)
     for (uint32_t i = 0; i < t->n; i++) {
         const Mq__FeedStatus *s = t->words[i].status;
         must(s != NULL && s->host[0] != '\0' && s->store[0] != '\0');
-        must(strlen(s->host) <= FEED_STORE_BYTES_MAX && s->n_troubles <= FEED_TROUBLES_MAX);
+        must(strlen(s->host) <= FEED_STORE_BYTES_MAX && s->n_problems <= FEED_PROBLEMS_MAX);
         must(mq__feed_status__get_packed_size(s) <= FEED_STATUS_BYTES_MAX);
         must(memchr(t->words[i].node, '\0', sizeof(t->words[i].node)) != NULL);
         for (uint32_t k = 0; k < i; k++) {

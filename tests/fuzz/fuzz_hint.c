@@ -1,7 +1,7 @@
 /* Fuzzes the port to which Dovecot's event exporters post. Each request lies inside the received
  * bytes. Each user name is one that the feed can work with. The bytes after a request do not change
  * that request. */
-#include "node/feed/mailbox/hint_request.h"
+#include "mailhost/dovecot/hint_request.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Fuzzes the URI of a certificate. The identity in it has a name that is valid in a founding file.
+/* Fuzzes the URI of a certificate. The identity in it has a name that is valid in a bootstrap file.
  * Writing that identity back gives a URI with the same meaning. */
 #include <string.h>
 

@@ -1,14 +1,19 @@
 /* Feeds any bytes from an IMAP server, in pieces of any size, through the parser and through a
  * whole pull. The code does not crash, its memory stays within the stated maxima, and the pages are
  * in order. The target also tries the bytes as a mailbox name: a name that decodes must encode to
- * the same bytes. */
+ * the same bytes.
+ *
+ *   input: u8 size of the pieces less one, u8 options, then the bytes of the server. The options:
+ *     bit 2      the bytes begin with the greeting; otherwise they follow the answer to EXAMINE
+ *     bit 3      the first ~ stands for so many digits that its response is too long
+ *     bits 4..7  the cursor */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/must.h"
-#include "node/bodies/message_list.h"
-#include "node/feed/mailbox/imap_pull.h"
-#include "node/feed/mailbox/listing.h"
+#include "mailhost/dovecot/message_list.h"
+#include "mailhost/dovecot/imap_pull.h"
+#include "mailhost/dovecot/listing.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -49,6 +54,7 @@ static void pull(const uint8_t *data, size_t size, size_t piece, const struct pu
         if (e == PULL_PAGE) {
             check_page(&p);
         } else if (e == PULL_READY || e == PULL_DONE) {
+            must(!imap_pull_subscribed(&p, "INBOX") || p.subscriptions_n > 0);
             must(imap_pull_mailbox(&p, "INBOX", 1, c) == OK);
         }
     }
@@ -63,6 +69,8 @@ static void names(const uint8_t *data, size_t size)
         must(mailbox_name_to_imap(utf8, imap) == OK);
         must(mailbox_name_from_imap(imap, strlen(imap), again) == OK);
         must(strcmp(utf8, again) == 0);
+        mailbox_name_swap_separator(again, '.');
+        must(strlen(again) == strlen(utf8) && strchr(again, '\n') == NULL);
     }
 }
 
@@ -85,6 +93,21 @@ static void listing(const uint8_t *data, size_t size)
     listing_deinit(&l);
 }
 
+/* An input that really held a response over the maximum would slow down all fuzzing. */
+static void append(struct buffer *b, const uint8_t *data, size_t size, bool stretch)
+{
+    const uint8_t *mark = stretch ? memchr(data, '~', size) : NULL;
+    size_t before = mark != NULL ? (size_t)(mark - data) : size;
+    must(buffer_append(b, data, before) == OK);
+    if (mark != NULL) {
+        uint8_t *digits;
+        must(buffer_reserve(b, IMAP_RESPONSE_MAX, &digits) == OK);
+        memset(digits, '1', IMAP_RESPONSE_MAX);
+        b->size += IMAP_RESPONSE_MAX;
+        must(buffer_append(b, mark + 1, size - before - 1) == OK);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct pull_cursor cursors[] = {
@@ -97,28 +120,35 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
          .from_modseq = 1,
          .to_modseq = 2,
          .next_uid = 7},
+        {.uidvalidity = 1, .uidnext = 5, .modseq = 3},
+        {.uidvalidity = 1, .uidnext = 5},
+        {.uidvalidity = 2, .uidnext = 5, .modseq = 3},
+        {.sizeless = 2},
+        {.uidvalidity = 1, .uidnext = 5, .modseq = 3, .sizeless = 2},
     };
     static const char start[] =
         "* PREAUTH hi\r\nm1 OK e\r\n* NAMESPACE ((\"\" \"/\")) NIL NIL\r\nm2 OK n\r\n"
         "* LIST () \"/\" INBOX\r\nm3 OK l\r\n* 3 EXISTS\r\n* OK [UIDVALIDITY 1] v\r\n"
         "* OK [UIDNEXT 9] n\r\n* OK [HIGHESTMODSEQ 5] h\r\nm4 OK e\r\n";
-    if (size < 2) {
+    if (size < 3) {
         return 0;
     }
     names(data, size);
     listing(data, size);
     size_t piece = (size_t)data[0] + 1;
-    const struct pull_cursor *c = &cursors[data[1] % 3];
-    if (data[1] & 4) {
-        pull(data + 2, size - 2, piece, c);
-        return 0;
+    const struct pull_cursor *c = &cursors[(data[1] >> 4) % (sizeof(cursors) / sizeof(*c))];
+    struct buffer all = {0};
+    if ((data[1] & 4) == 0) {
+        must(buffer_append(&all, start, sizeof(start) - 1) == OK);
     }
-    size_t n = sizeof(start) - 1 + size - 2;
-    uint8_t *all = malloc(n);
-    must(all != NULL);
-    memcpy(all, start, sizeof(start) - 1);
-    memcpy(all + sizeof(start) - 1, data + 2, size - 2);
-    pull(all, n, piece, c);
-    free(all);
+    append(&all, data + 2, size - 2, (data[1] & 8) != 0);
+    if (all.size > IMAP_RESPONSE_MAX) {
+        piece += 65536; /* small pieces would take too long */
+    }
+    uint8_t *exact = malloc(all.size); /* the sanitizer sees a read behind its end */
+    must(exact != NULL);
+    pull(memcpy(exact, all.data, all.size), all.size, piece, c);
+    free(exact);
+    buffer_deinit(&all);
     return 0;
 }

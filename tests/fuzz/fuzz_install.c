@@ -2,8 +2,8 @@
  * overflow page and free pages, and copies it. The input is a list of patches to that copy.
  *
  * install_commit() must end with a status. It returns OK only for a state that matches its digest.
- * That store then opens, can be read whole and accepts writes. After any other status the directory
- * is gone.
+ * That store then opens, passes a scrub, can be read whole and accepts writes. After any other
+ * status the directory is gone.
  *
  *   input: patches: u8 page, u16 place in it, u8 size, bytes */
 #include <sys/stat.h>
@@ -11,9 +11,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "storage/scrub.h"
+
 /* A check that fails ends the program by a signal, or libFuzzer would not keep the input. */
 #define _exit(code) ((void)(code), abort())
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 #undef _exit
 
 #define PAGE          4096u
@@ -56,24 +58,24 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     (void)argc;
     (void)argv;
-    struct copy *copy;
+    struct snapshot *copy;
     size_t got;
     CHECK_EQ(setenv("TMPDIR", access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp", 0), 0);
     rig_open(&image.rig, 1);
     fill(&image.rig);
-    CHECK_OK(copy_open(image.rig.store, 0, &copy, &image.descriptor));
+    CHECK_OK(snapshot_open(image.rig.db, 0, &copy, &image.descriptor));
     image.size = env_meta_size(&image.descriptor.meta);
     image.pages = malloc(image.size);
     image.work = malloc(image.size);
     CHECK(image.pages != NULL && image.work != NULL);
     for (uint64_t at = 0; at < image.size; at += got) {
         uint64_t left = image.size - at;
-        CHECK_OK(copy_read(copy, at, image.pages + at,
-                           left < COPY_PIECE_BYTES ? left : COPY_PIECE_BYTES, &got));
+        CHECK_OK(snapshot_read(copy, at, image.pages + at,
+                               left < SNAPSHOT_PIECE_BYTES ? left : SNAPSHOT_PIECE_BYTES, &got));
     }
-    copy_close(copy);
-    store_close(image.rig.store);
-    image.rig.store = NULL;
+    snapshot_close(copy);
+    db_close(image.rig.db);
+    image.rig.db = NULL;
     image.rig.options.map_bytes = FUZZ_MAP;
     return 0;
 }
@@ -102,11 +104,30 @@ static void patch(const uint8_t *in, size_t size)
     }
 }
 
+static enum status on_go_on(void *arg)
+{
+    return *(const enum status *)arg;
+}
+
+/* A scrub reads the pairs without LMDB, and must get the same digest. Its owner can stop it. */
+static void scrub(struct rig *r, enum status go_on)
+{
+    struct scrub_owner owner = {on_go_on, &go_on};
+    struct buffer out;
+    bool whole;
+    buffer_init(&out, 0);
+    CHECK_EQ(scrub_run(r->db, &owner, &out, &whole), go_on);
+    CHECK(whole == (go_on == OK));
+    buffer_deinit(&out);
+}
+
 /* What was installed is a store like any other. */
 static void use(struct rig *r)
 {
     char key[32];
     rig_start(r);
+    scrub(r, STATUS_CANCELED);
+    scrub(r, OK);
     rig_check_digest(r);
     for (int i = 0; i < WRITES_AFTER; i++) {
         snprintf(key, sizeof(key), "key%d", i * 10);
@@ -115,8 +136,8 @@ static void use(struct rig *r)
     }
     rig_check_digest(r);
     rig_checkpoint(r);
-    store_close(r->store);
-    r->store = NULL;
+    db_close(r->db);
+    r->db = NULL;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *in, size_t size);

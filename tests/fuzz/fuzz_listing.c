@@ -1,6 +1,6 @@
 /* Fuzzes the table that doveadm prints, in pieces of any size. The rows do not depend on the
  * pieces, and each row is within its limits. The first byte is the size of the pieces. */
-#include "node/feed/mailbox/listing.h"
+#include "mailhost/dovecot/listing.h"
 
 #include <stdlib.h>
 #include <string.h>

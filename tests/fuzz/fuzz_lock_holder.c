@@ -1,6 +1,6 @@
 /* Tries any bytes as /proc/locks, as /proc/PID/stat and as a lock file of Dovecot. The parsers end,
  * and they return only pids and a host name. */
-#include "node/feed/mailbox/lock_holder.h"
+#include "mailhost/dovecot/lock_holder.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -12,7 +12,7 @@
  *     b0..cf   the reader is closed, and opened at its own position
  *     d0..df   the log is removed
  *     e0..ff   time passes */
-#include "node/feed/queue/log_file.h"
+#include "mailhost/queue/log_file.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

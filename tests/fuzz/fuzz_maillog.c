@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/must.h"
-#include "node/feed/queue/maillog.h"
+#include "mailhost/queue/maillog.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

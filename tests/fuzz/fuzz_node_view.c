@@ -1,6 +1,6 @@
 /* Fuzzes the views that other nodes report of themselves. Whatever they claim, this node can build
  * its cluster status from them. The status decodes, and it names every node and shard of the
- * founding file once.
+ * bootstrap file once.
  *
  *   input: u8: the shard whose leadership is explained, and whether a lag limit is given
  *   then views, each beginning with a u8:

@@ -1,5 +1,5 @@
 /* Fuzzes the frames on the connection of a peer, with one of several certificates. The node serves
- * no frame before a hello that fits the certificate and the founding file. The hello that it
+ * no frame before a hello that fits the certificate and the bootstrap file. The hello that it
  * answers with passes the other side's check. On a link that the node dialled, it accepts a hello
  * only from the dialled node.
  *
@@ -26,7 +26,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
 
 static void check_greeting(const struct greeting *g, const struct tls_identity *identity)
 {
-    const struct founding_node *f = founding_find_node(&stand.node.founding, g->node);
+    const struct layout_node *f = layout_find_node(&stand.node.layout, g->node);
     must(f != NULL && identity->kind == TLS_NODE && strcmp(f->name, identity->name) == 0);
     must(g->channel < CHANNEL_COUNT);
 }

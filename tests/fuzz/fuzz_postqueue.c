@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "base/must.h"
-#include "node/feed/queue/postqueue.h"
+#include "mailhost/queue/postqueue.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,5 +1,5 @@
 /* Fuzzes the cluster's answers to the questions of a queue feed, in any order and with any loss of
- * the connection. The steps of node/feed/queue/queue_feed.c and their questions run unchanged in a
+ * the connection. The steps of mailhost/queue/queue_feed.c and their questions run unchanged in a
  * fake world (feed_world.h). At most one question is under way. The feed stops when it is told to.
  * Its state stays within its bounds.
  *
@@ -15,7 +15,7 @@
 #include <sys/mman.h>
 
 #include "base/log_line.h"
-#include "node/feed/queue/queue_feed.h"
+#include "mailhost/queue/queue_feed.h"
 
 #define STEPS_MAX 300u
 #define STOP_MAX  50u
@@ -103,7 +103,7 @@ static void step(void)
         look();
     } else if (c < 0x90) {
         if (feed->ask.state == ASK_WAITS) {
-            world_answer(&feed->ask.request);
+            world_answer(&feed->ask.call.request);
         }
     } else if (c < 0xb0) {
         struct bytes b = source_bytes(s, source_byte(s));
@@ -124,7 +124,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *in, size_t size)
     struct queue_world w = {.loop = &world.loop,
                             .config = &world.config,
                             .uplink = &world.uplink,
-                            .troubles = &world.troubles,
+                            .problems = &world.problems,
                             .holder = "mx1/1",
                             .name_taken = name_taken};
     memset(feed, 0, sizeof(*feed));

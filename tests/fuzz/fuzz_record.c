@@ -42,6 +42,20 @@ ROUND(dict)
 ROUND(job)
 ROUND(queue)
 ROUND(item)
+ROUND(allowance)
+
+static void round_store(struct bytes b)
+{
+    struct store_row r = {0}, again = {0};
+    if (store_row_decode(1, b, &r) != OK) {
+        return;
+    }
+    size_t n = store_row_encode(&r, first);
+    must(n <= b.size);
+    must(store_row_decode(1, (struct bytes){first, n}, &again) == OK);
+    must(store_row_encode(&again, second) == n);
+    must(memcmp(first, second, n) == 0);
+}
 
 static void round_mailbox(struct bytes b)
 {
@@ -69,9 +83,9 @@ static void round_mailbox(struct bytes b)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const rounds[])(struct bytes) = {
-        round_position, round_system,  round_user,   round_owner, round_lease,
-        round_message,  round_session, round_answer, round_dict,  round_job,
-        round_mailbox,  round_queue,   round_item};
+        round_position, round_system,  round_user,   round_owner,     round_lease,
+        round_message,  round_session, round_answer, round_dict,      round_job,
+        round_mailbox,  round_queue,   round_item,   round_allowance, round_store};
     if (size < 1 || size > 65536) {
         return 0;
     }

@@ -1,5 +1,5 @@
 /* Fuzzes the cluster's answers to the questions of visits to one user, in any order and with any
- * loss of the connection. The steps of node/feed/mailbox/visit.c, its questions and its IMAP
+ * loss of the connection. The steps of mailhost/mailbox/visit.c, its questions and its IMAP
  * session run unchanged in a fake world (feed_world.h). At most one question is under way. Each
  * visit ends once. The next visit begins with the state that the roster has then.
  *
@@ -13,7 +13,7 @@
 #include "tests/fuzz/feed_world.h"
 
 #include "base/log_line.h"
-#include "node/feed/mailbox/visit.h"
+#include "mailhost/mailbox/visit.h"
 
 #define STEPS_MAX  300u
 #define VISITS_MAX 4u
@@ -84,7 +84,7 @@ static void begin(void)
     memset(visit, 0, sizeof(*visit));
     visit->done = on_done;
     begun++;
-    CHECK_OK(visit_start(visit, &shared, user));
+    visit_start(visit, &shared, user);
 }
 
 static void child_does_well(bool ends)
@@ -130,7 +130,7 @@ static void step(void)
         retry();
     } else if (c < 0x90) {
         if (visit->ask.state == ASK_WAITS) {
-            world_answer(&visit->ask.request);
+            world_answer(&visit->ask.call.request);
         }
     } else if (c < 0xb0) {
         struct bytes b = source_bytes(s, source_byte(s));
@@ -171,7 +171,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *in, size_t size)
                                   .config = &world.config,
                                   .uplink = &world.uplink,
                                   .counters = &counters,
-                                  .troubles = &world.troubles,
+                                  .problems = &world.problems,
                                   .holder = "mx1/1",
                                   .silent = on_silent,
                                   .separator = '/'};

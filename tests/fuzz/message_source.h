@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "storage/arena.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 #define SOURCE_TOKENS 8u
 

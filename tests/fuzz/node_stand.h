@@ -1,5 +1,5 @@
-/* A founded node as the others' frames find it: real founding, links, views, feeds, service, host
- * and TLS identities, but no socket, no thread, no disk, and a clock that the target moves.
+/* A bootstrapped node as the others' frames find it: real layout, links, views, feeds, service,
+ * host and TLS identities, but no socket, no thread, no disk, and a clock that the target moves.
  * stand_open() once, stand_reset() before each input; a session or two of stand_session_open() in
  * between, whose out buffer holds what was answered. Node 1 is this one, 2 and 3 vote, too, 4
  * stands by. */
@@ -13,8 +13,8 @@
 
 #include "base/log_line.h"
 #include "base/must.h"
-#include "ctl/cert.h"
-#include "ctl/topology_founding.h"
+#include "ctl/client/cert.h"
+#include "ctl/setup/topology_layout.h"
 #include "node/node.h"
 #include "node/request/client_session.h"
 #include "tests/lib/crash_disk.h"
@@ -216,18 +216,18 @@ static void stand_found(struct node *n)
     struct uuid cluster;
     struct error e = {0};
     struct bytes text = {(const uint8_t *)stand_topology, sizeof(stand_topology) - 1};
-    char *file = stand_path("founding.pb");
+    char *file = stand_path("bootstrap.pb");
     random_init_seed(&random, 1); /* the same ids in every run: the corpus knows them */
     must(topology_parse("fuzz.ini", text, &t, &e) == OK);
-    must(topology_founding(t, &random, 1700000000000, 0, &b, &cluster) == OK);
+    must(topology_layout(t, &random, 1700000000000, 0, &b, &cluster) == OK);
     topology_free(t);
     FILE *f = fopen(file, "w");
     must(f != NULL && fwrite(b.data, b.size, 1, f) == 1 && fclose(f) == 0);
-    must(founding_load(file, &n->founding, &e) == OK);
+    must(layout_load(file, &n->layout, &e) == OK);
     must(unlink(file) == 0);
     buffer_deinit(&b);
-    n->self.me = founding_find_node(&n->founding, 1);
-    must(n->self.me != NULL && n->founding.nodes_n == STAND_NODES);
+    n->self.me = layout_find_node(&n->layout, 1);
+    must(n->self.me != NULL && n->layout.nodes_n == STAND_NODES);
 }
 
 static void stand_host(struct node *n)
@@ -236,7 +236,7 @@ static void stand_host(struct node *n)
     stand.disk = crash_disk_new(1);
     random_init_seed(&n->random, 1);
     executor_inline_init(&stand.executor);
-    struct host_options o = {.cluster = n->founding.cluster,
+    struct host_options o = {.cluster = n->layout.cluster,
                              .node = 1,
                              .log_directory = "/log",
                              .disk = crash_disk_disk(stand.disk),
@@ -276,17 +276,17 @@ static void stand_open(void)
     list_init(&n->loop.dirty);
     list_init(&n->listener.sessions);
     for (int i = 0; i < SESSION_KINDS; i++) {
-        places_init(&n->listener.places[i]);
+        slots_init(&n->listener.slots[i]);
     }
     n->loop.now_ms = STAND_NOW_MS;
     snprintf(n->config.name, sizeof(n->config.name), "n1");
     n->config.election_timeout_ms = 500;
     n->config.node_requests_max = n->config.client_requests_max = 100;
     n->config.node_bytes_max = n->config.client_bytes_max = STAND_OUT;
-    n->data.founded = true;
+    n->data.bootstrapped = true;
     must(node_wire(n) == OK);
     stand.own_view = n->own_view;
-    n->founder.decided = n->self.founded = true;
+    n->bootstrap.decided = n->self.bootstrapped = true;
     stand_host(n);
 }
 
@@ -300,7 +300,7 @@ static void stand_reset(void)
     n->own_view = stand.own_view;
     feed_table_deinit(&n->feeds);
     memset(&n->events, 0, sizeof(n->events));
-    memset(n->founder.greetings, 0, sizeof(n->founder.greetings));
+    memset(n->bootstrap.greetings, 0, sizeof(n->bootstrap.greetings));
     memset(n->data.acquainted, true, sizeof(n->data.acquainted)); /* nothing is to be saved */
     n->data.incarnation = 1;
     n->loop.now_ms = STAND_NOW_MS;

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The installer finds the mirror and key for backports in both formats of apt's configuration. It
-# does not mistake another archive for Debian's. `docs/proof.sh house/installer` shows what the
+# does not mistake another archive for Debian's. `./test.sh house/installer` shows what the
 # installer does to a machine.
 source "$(dirname "$0")/lib/house.bash"
 set -- # the installer looks at its own arguments
@@ -13,7 +13,7 @@ mkdir -p "$tmp/etc/sources.list.d" "$tmp/out"
 cat >"$tmp/etc/sources.list" <<'END'
 deb cdrom:[Debian]/ bookworm main
 # deb http://commented.example/debian bookworm main
-deb [arch=amd64 signed-by=/usr/share/keyrings/one.gpg] http://one.example/debian/ bookworm main contrib # here
+deb [arch=amd64 signed-by=/k/one.gpg] http://one.example/debian/ bookworm main contrib # here
 deb-src http://one.example/debian/ bookworm main
 deb http://one.example/debian-security bookworm-security main
 deb http://other.example/linux bookworm stable
@@ -42,7 +42,7 @@ Suites: bookworm
 Components: main
 END
 backports_sources bookworm "$tmp/out" "$tmp/etc"
-expected='deb [arch=amd64 signed-by=/usr/share/keyrings/one.gpg] http://one.example/debian/ bookworm-backports main
+expected='deb [arch=amd64 signed-by=/k/one.gpg] http://one.example/debian/ bookworm-backports main
 Types: deb
 Suites: bookworm-backports
 Components: main

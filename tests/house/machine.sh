@@ -4,20 +4,14 @@
 # configuration.
 source "$(dirname "$0")/lib/house.bash"
 
-files() {
-    if git rev-parse --is-inside-work-tree >/dev/null 2>&1 && [[ -z $(git rev-parse --show-prefix) ]]; then
-        git ls-files --cached --others --exclude-standard
-    else
-        find . -path ./build -prune -o -path ./.git -prune -o -type f -print | sed 's,^\./,,'
-    fi
-}
-mapfile -t files < <(files | while read -r file; do [[ ! -f $file ]] || printf '%s\n' "$file"; done)
+mapfile -t files < <(our_files)
 
 # A letter in brackets keeps this file from finding itself.
 { grep -nHIE \
     -e '/wor[k]/[a-z.]' -e '/tmp/[b]uild-' -e '/tmp/[b]ash_jobs' -e '/home/[a-z]+/' -e '/roo[t]/' \
-    -e '(deb|snapshot|security)\.[d]ebian\.org|[p]ypi\.org|files\.[p]ythonhosted|registry\.[n]pmjs|[d]ocker\.io' \
-    -e '[g]hcr\.io|[q]uay\.io|[g]cr\.io|pkg\.[d]ev|proxy\.[g]olang\.org|crates\.[i]o' \
-    -e 'BEGIN [A-Z ]*PRIVATE [K]EY' \
-    -- "${files[@]}" /dev/null || true; } | sed -E 's/^([^:]*:[0-9]+):(.{0,100}).*/\1: names this machine or a registry: \2/' |
+    -e '(deb|snapshot|security)\.[d]ebian\.org|[p]ypi\.org|files\.[p]ythonhosted' \
+    -e 'registry\.[n]pmjs|[d]ocker\.io|[g]hcr\.io|[q]uay\.io|[g]cr\.io|pkg\.[d]ev' \
+    -e 'proxy\.[g]olang\.org|crates\.[i]o' -e 'BEGIN [A-Z ]*PRIVATE [K]EY' \
+    -- "${files[@]}" /dev/null || true; } |
+    sed -E 's/^([^:]*:[0-9]+):(.{0,100}).*/\1: names this machine or a registry: \2/' |
     verdict "${#files[@]}"

@@ -8,12 +8,15 @@
 # skipped if the build has no programs to install.
 source "$(dirname "$0")/lib/house.bash"
 
-[[ -x $BUILD/bin/mailquorumd && -x $BUILD/bin/mailfeed && -x $BUILD/bin/clusterctl ]] || { echo "house packages: skipped, no programs in '$BUILD'"; exit 77; }
+[[ -x $BUILD/bin/mailquorumd && -x $BUILD/bin/mailfeed && -x $BUILD/bin/clusterctl ]] ||
+    { echo "house packages: skipped, no programs in '$BUILD'"; exit 77; }
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 prefix=$(sed -n 's/^CMAKE_INSTALL_PREFIX:PATH=//p' "$BUILD/CMakeCache.txt")
-DESTDIR=$stage/root cmake --install "$BUILD" >"$stage/log" 2>&1 || { tail -n 5 "$stage/log"; echo "house packages: cmake --install failed"; exit 1; }
-mapfile -t brought < <(cd "$stage/root" && find . -type f -printf '%P\n' | sed "s,^${prefix#/}/,usr/," | sort)
+DESTDIR=$stage/root cmake --install "$BUILD" >"$stage/log" 2>&1 ||
+    { tail -n 5 "$stage/log"; echo "house packages: cmake --install failed"; exit 1; }
+mapfile -t brought < <(cd "$stage/root" &&
+    find . -type f -printf '%P\n' | sed "s,^${prefix#/}/,usr/," | sort)
 DESTDIR=$stage/other cmake --install "$BUILD" --prefix /elsewhere >"$stage/refused" 2>&1
 elsewhere=$?
 
@@ -25,8 +28,10 @@ elsewhere=$?
 } >"$stage/places"
 
 {
-    [[ $elsewhere -ne 0 && ! -e $stage/other ]] && grep -q 'DCMAKE_INSTALL_PREFIX=/elsewhere' "$stage/refused" ||
-        echo "packaging/install.cmake:1: another prefix than the units' is not refused before anything is installed, with what to do"
+    [[ $elsewhere -ne 0 && ! -e $stage/other ]] &&
+        grep -q 'DCMAKE_INSTALL_PREFIX=/elsewhere' "$stage/refused" ||
+        echo "packaging/install.cmake:1: another prefix than the units' is not refused" \
+            "before anything is installed, with what to do"
     declare -A taken=()
     while IFS=: read -r file line pattern; do
         found=
@@ -37,6 +42,8 @@ elsewhere=$?
         [[ -n $found ]] || echo "$file:$line: nothing installed is called $pattern"
     done <"$stage/places"
     for each in "${brought[@]}"; do
-        [[ -n ${taken[$each]:-} ]] || echo "debian/not-installed:1: $each goes to no package; name it in one of debian/*.install, or here"
+        [[ -n ${taken[$each]:-} ]] ||
+            echo "debian/not-installed:1: $each goes to no package;" \
+                "name it in one of debian/*.install, or here"
     done
 } | verdict "${#brought[@]}"

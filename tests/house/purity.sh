@@ -5,13 +5,16 @@
 # storage/apply*. A line `boundary FILE` in a list stops the walk at that file.
 source "$(dirname "$0")/lib/house.bash"
 
-[[ -n $BUILD ]] || { echo "house purity: no build folder given"; exit 77; }
-mapfile -t objects < <(find "$BUILD" -path '*/mq_*.dir/*' -name '*.c.o' | sort)
-checked=0
+# A build keeps the objects of files that were moved or deleted.
+mapfile -t objects < <(find "$BUILD" -path '*/mq_*.dir/*' -name '*.c.o' | sort |
+    while read -r object; do
+        file=${object##*.dir/}
+        [[ ! -f ${file%.o} && $file != gen/* ]] || echo "$object"
+    done)
 
 # walk LIST REGEX: prints violations of the objects whose source path matches REGEX.
 walk() {
-    nm -A -P -g "${objects[@]}" 2>/dev/null | awk -v start="$2" -v list="$HOUSE/symbols/$1.txt" '
+    nm -A -P -g "${objects[@]}" | awk -v start="$2" -v rule="$1" -v list="$HOUSE/symbols/$1.txt" '
         BEGIN {
             while ((getline line < list) > 0) {
                 sub(/#.*/, "", line)
@@ -28,7 +31,9 @@ walk() {
             else home[$2] = object
         }
         END {
-            for (object in objects) if (object ~ start) { queue[++tail] = object; from[object] = object }
+            for (object in objects)
+                if (object ~ start) { queue[++tail] = object; from[object] = object }
+            if (!tail) print "CMakeLists.txt:1: the build has no object of " start
             while (head < tail) {
                 object = queue[++head]
                 if (object in boundary) continue
@@ -36,22 +41,19 @@ walk() {
                 for (i = 1; i <= n; i++) {
                     s = symbol[i]
                     if (s in allowed || s ~ /^__(asan|ubsan|sanitizer)_/) continue
-                    if (s in home) {
-                        if (!(home[s] in from)) { from[home[s]] = from[object] " > " home[s]; queue[++tail] = home[s] }
-                    } else print object ":1: uses " s ", which is not in symbols/'"$1"'.txt (reached by " from[object] ")"
+                    if (!(s in home)) {
+                        print object ":1: uses " s ", which is not in symbols/" rule ".txt" \
+                            " (reached by " from[object] ")"
+                    } else if (!(home[s] in from)) {
+                        from[home[s]] = from[object] " > " home[s]
+                        queue[++tail] = home[s]
+                    }
                 }
             }
         }' | sort -u
 }
 
-has() { printf '%s\n' "${objects[@]}" | grep -qE "$1"; }
-
 {
-    ! has '/mq_raft\.dir/raft/rules/' || walk rules '^raft/rules/'
-    ! has '/mq_storage\.dir/storage/apply' || walk apply '^storage/apply'
-} >"${TMPDIR:-/tmp}/mailquorum-purity.$$"
-checked=$(printf '%s\n' "${objects[@]}" | grep -cE '/raft/rules/|/storage/apply')
-mapfile -t found <"${TMPDIR:-/tmp}/mailquorum-purity.$$"
-rm -f "${TMPDIR:-/tmp}/mailquorum-purity.$$"
-[[ $checked -gt 0 ]] || { echo "house purity: neither apply nor a rule is built"; exit 77; }
-if [[ ${#found[@]} -gt 0 ]]; then printf '%s\n' "${found[@]}"; fi | verdict "$checked"
+    walk rules '^(raft/rules|node/health)/'
+    walk apply '^storage/apply'
+} | verdict "${#objects[@]}"

@@ -1,144 +1,190 @@
 #!/bin/bash
-# Each house rule finds a planted violation and names its place. The rule accepts the same tree
-# without the violation. This test does not source lib/, because it makes its own trees.
+# Each house rule finds its planted violations and names their places. The rule accepts the same
+# tree without them. This test does not source lib/, because it makes its own trees.
 set -uo pipefail
 export LC_ALL=C
 house=$(cd "$(dirname "$0")" && pwd)
 top=$(mktemp -d)
 trap 'rm -rf "$top"' EXIT
-passed=0 failed=0
+passed=0 failed=0 expected=()
 
-# A small tree that breaks no rule, with two objects where the build would put them.
+# add FILE TEXT [PLACE]: appends the text. If PLACE is given, the next `finds` must print it.
+add() {
+    [[ $1 != */* || -d ${1%/*} ]] || mkdir -p "${1%/*}"
+    printf '%b\n' "$2" >>"$1"
+    expected+=("${@:3}")
+}
+
+# A small tree that breaks no rule.
+mkdir "$top/clean" && cd "$top/clean" || exit 2
+add base/hold.h '/* hold.h */\nvoid hold(void);'
+add base/hold.c '#include "base/hold.h"\n\n#include <stdio.h>\n'
+add base/hold.c 'void hold(void)\n{\n    printf("system(1) %d", 1);\n}'
+add base/status.h '/* clang-format off */\n    X(OK, "ok")\n    X(BUSY, "busy")'
+add raft/rules/lag.h 'int lag(int a);'
+add raft/rules/lag.c '#include "raft/rules/lag.h"\n\n#include <string.h>\n'
+add raft/rules/lag.c 'int lag(int a)\n{\n    return a;\n}'
+add storage/apply.h 'int apply(void *p);'
+add storage/apply.c '#include "storage/apply.h"\n\n#include <stdlib.h>\n'
+add storage/apply.c 'int apply(void *p)\n{\n    free(p);\n    return 0;\n}'
+add storage/env.h '#include <lmdb.h>'
+add raft/engine.h '#include <raft.h>\n#include "proto/peer.pb-c.h"'
+add node/loop.h '#include <uv.h>\n#include "raft/engine.h"\n#include "storage/env.h"'
+add node/admin/good.h '#include "node/data/a.h"'
+add mailhost/good.h '#include "proto/net/a.h"'
+add ctl/good.h '/* strcpy(a, b)\n * gets(x) */\n// rand()\nint my_system(int a), b = x.system(3);'
+add ctl/errors.h '/* early() returns BUSY. */\n\nenum status early(void);'
+add ctl/errors.h '/* Both return BUSY. */\nenum status one(void);\nenum status two(void);\n'
+add ctl/errors.h 'enum status three(void); /* the errors of one() */'
+add tools/good.sh '#!/bin/sh\necho "$1"'
+add tools/good.py "print('$(printf '%091d' 0)')"
+add tests/real/old.sh "#!/bin/sh\necho \$1 $(printf '%0100d' 0)"
+mkdir tests/unit docker packaging debian
+add node/health/finding.c 'const char *finding_name(void)\n{\n    return "STUCK";\n}'
+add docs/messages.md '### STUCK\n## When a command fails\n`BUSY`'
+add docs/design/engine.md '### U1 A rule\n\nCode: `raft/engine.h`.'
+cp "$house"/../../.{clang-format,flake8} .
+
 clean_tree() {
-    rm -rf "$top/s" "$top/b"
-    mkdir -p "$top"/s/{base,proto,storage,raft/rules,node,ctl,tests/lib} "$top/s/tools"
-    cd "$top/s" || exit 2
-    printf '/* hold.h */\nvoid hold(void);\n' >base/hold.h
-    printf '#include "base/hold.h"\n\n#include <stdio.h>\n\nvoid hold(void)\n{\n    printf("system(1) %%d", 1);\n}\n' >base/hold.c
-    printf 'int lag(int a);\n' >raft/rules/lag.h
-    printf '#include "raft/rules/lag.h"\n\n#include <string.h>\n\nint lag(int a)\n{\n    return a;\n}\n' >raft/rules/lag.c
-    printf 'int apply(void *p);\n' >storage/apply.h
-    printf '#include "storage/apply.h"\n\n#include <stdlib.h>\n\nint apply(void *p)\n{\n    free(p);\n    return 0;\n}\n' >storage/apply.c
-    printf '#include <lmdb.h>\n' >storage/env.h
-    printf '#include <raft.h>\n#include "proto/peer.pb-c.h"\n' >raft/engine.h
-    printf '#include <uv.h>\n#include "raft/engine.h"\n#include "storage/env.h"\n' >node/loop.h
-    mkdir -p docs/design tests/unit
-    : >docs/messages.md
-    printf '### U1 A rule\n\nCode: `raft/engine.h`.\n' >docs/design/engine.md
+    cd "$top" && rm -rf s b && cp -r clean s && mkdir b && cd s || exit 2
+    expected=()
 }
 
-objects() { # RULE: what it reads of a build
-    local source
-    [[ $1 == purity ]] || return 0
-    for source in raft/rules/lag.c storage/apply.c base/hold.c; do
-        mkdir -p "$top/b/mq_${source%%/*}.dir/$(dirname "$source")"
-        gcc -std=gnu89 -iquote . -w -c "$source" -o "$top/b/mq_${source%%/*}.dir/$source.o" 2>/dev/null # planted ones may not
-    done
+# What a rule reads of a build.
+prepare() {
+    local file program
+    case $1 in
+        purity)
+            for file in raft/rules/lag.c storage/apply.c base/hold.c; do
+                mkdir -p "../b/mq_${file%%/*}.dir/${file%/*}"
+                gcc -std=gnu89 -iquote . -w -c "$file" -o "../b/mq_${file%%/*}.dir/$file.o"
+            done ;;
+        linked)
+            mkdir ../b/bin
+            for program in mailquorumd:node mq-replay:node mailfeed:mailhost clusterctl:ctl; do
+                add "${program#*:}/${program%:*}.c" 'int a;'
+                # shellcheck disable=SC2086 # a list of files
+                gcc -g -r "${program#*:}/${program%:*}.c" ${ALSO:-} -o "../b/bin/${program%:*}"
+            done ;;
+        analyser) cp "$house"/../../base/{error,must,status}.h base ;;
+    esac
 }
 
-# finds RULE PLACE: the rule fails and names PLACE.
+# finds RULE: the rule names each planted place, and fails. If nothing is planted, it succeeds.
 finds() {
-    local said
-    objects "$1"
-    if said=$("$house/$1.sh" "$top/s" "$top/b" 2>&1); then
-        echo "$1 does not find the violation in $2"
+    local said code place before=$failed
+    prepare "$1"
+    said=$("$(compgen -G "$house/$1.*")" "$top/s" "$top/b" 2>&1)
+    code=$?
+    for place in "${expected[@]}"; do
+        [[ $'\n'$said == *$'\n'"$place"* ]] && passed=$((passed + 1)) && continue
+        echo "$1 does not name $place"
         failed=$((failed + 1))
-    elif ! grep -qE "^$2" <<<"$said"; then
-        printf '%s\n' "$said"
-        echo "$1 fails, and does not name $2"
-        failed=$((failed + 1))
-    else
-        passed=$((passed + 1))
-    fi
+    done
+    [[ $code -eq $((${#expected[@]} > 0)) ]] && passed=$((passed + 1)) || failed=$((failed + 1))
+    [[ $failed -eq $before ]] || printf '%s\n' "$said" "$1 exited with $code"
     clean_tree
 }
 
-content() {
-    local said
-    objects "$1"
-    if said=$("$house/$1.sh" "$top/s" "$top/b" 2>&1); then
-        passed=$((passed + 1))
-    else
-        printf '%s\n' "$said"
-        echo "$1 is not content with a clean tree"
-        failed=$((failed + 1))
-    fi
-}
-
-plant() { printf '%b\n' "$2" >>"$1"; }
-
 clean_tree
-for rule in includes banned length machine messages purity; do content "$rule"; done
+for rule in includes banned length machine messages purity linked errors shellcheck flake8 analyser
+do
+    finds "$rule"
+done
 
-plant storage/env.h '#include "raft/engine.h"';       finds includes 'storage/env.h:2: storage/ may not use raft/'
-plant raft/engine.h '#include "storage/env.h"';       finds includes 'raft/engine.h:3: raft/ may not use storage/'
-plant base/hold.h '#include "proto/x.h"';             finds includes 'base/hold.h:3:'
-plant ctl/a.c '#include "node/loop.h"';               finds includes 'ctl/a.c:1:'
-plant base/hold.c '#include "hold.h"';                finds includes 'base/hold.c:9:'
-plant raft/log.h '#include <raft.h>';                 finds includes 'raft/log.h:1: <raft.h>'
-plant raft/log.h '#include <raft/uv.h>';              finds includes 'raft/log.h:1: <raft/uv.h>'
-plant ctl/a.c '#include <uv.h>';                      finds includes 'ctl/a.c:1: <uv.h>'
-plant storage/apply.h '#include <lmdb.h>';            finds includes 'storage/apply.h:2: <lmdb.h>'
-plant proto/frame.h '#include <openssl/ssl.h>';       finds includes 'proto/frame.h:1: <openssl/ssl.h>'
-plant storage/copy.h '#include <pthread.h>';          finds includes 'storage/copy.h:1: <pthread.h>'
-plant raft/log.c '#include <fcntl.h>';                finds includes 'raft/log.c:1: <fcntl.h>'
-plant raft/rules/lag.c '#include <stdlib.h>';         finds includes 'raft/rules/lag.c:9: <stdlib.h>'
-sed -i '1s/.*/#include <stdio.h>/' base/hold.c;       finds includes 'base/hold.c:1: the own header'
-plant node/loop.h '#include "node/data/a.h"';         finds includes 'node/loop.h:4: "node/data/a.h" is of a higher'
-floor() { # FOLDER: a file of it that includes HEADER
-    mkdir -p "node/$1"
-    plant "node/$1/b.h" "#include \"node/$2\""
-}
-floor data net/a.h;                                   finds includes 'node/data/b.h:1:'
-floor net request/a.h;                                finds includes 'node/net/b.h:1:'
-floor request admin/a.h;                              finds includes 'node/request/b.h:1:'
-floor admin node.h;                                   finds includes 'node/admin/b.h:1:'
-floor feed data/a.h;                                  finds includes 'node/feed/b.h:1:'
-floor local feed/a.h;                                 finds includes 'node/local/b.h:1:'
-floor feed/mailbox feed/queue/a.h;                    finds includes 'node/feed/mailbox/b.h:1:'
-floor feed/queue feed/a.h;                            finds includes 'node/feed/queue/b.h:1:'
-floor admin request/a.h; floor . admin/a.h; mv node/b.h node/node.h; floor feed net/connection.h; content includes; clean_tree
-floor data data/a.h; plant node/data/a.h '#include "node/data/b.h"'; finds includes 'node/data/a: is part of a circle'
+add storage/env.h '#include "raft/engine.h"'    'storage/env.h:2: storage/ may not use raft/'
+add raft/engine.h '#include "storage/env.h"'    'raft/engine.h:3: raft/ may not use storage/'
+add base/hold.h '#include "proto/x.h"'          'base/hold.h:3:'
+add ctl/a.inc '#include "proto/net/loop.h"'     'ctl/a.inc:1:'
+add base/hold.c '#include "hold.h"'             'base/hold.c:9:'
+add raft/log.h '#include <raft.h>'              'raft/log.h:1: <raft.h>'
+add raft/log.h '#include <raft/uv.h>'           'raft/log.h:2: <raft/uv.h>'
+add ctl/a.c '#include <uv.h>'                   'ctl/a.c:1: <uv.h>'
+add storage/apply.h '#include <lmdb.h>'         'storage/apply.h:2: <lmdb.h>'
+add proto/frame.h '#include <openssl/ssl.h>'    'proto/frame.h:1: <openssl/ssl.h>'
+add storage/snapshot.h '#include <pthread.h>'   'storage/snapshot.h:1: <pthread.h>'
+add raft/host.c '#include <fcntl.h>'            'raft/host.c:1: <fcntl.h>'
+add raft/rules/lag.c '#include <stdlib.h>'      'raft/rules/lag.c:9: <stdlib.h>'
+add raft/log.c '#include <string.h>'            'raft/log.c:1: the own header'
+add ctl/new/a.h ''                              'ctl/new/a.h:1: tests/house/includes.sh does not'
+for pair in proto:proto/net node:node/data node/data:node/net node/request:node/admin \
+    node/health:node/data node/admin:mailhost/base mailhost:node/data \
+    mailhost/helper:mailhost/copy mailhost/mailbox:mailhost/queue mailhost/queue:mailhost \
+    ctl/output:ctl/client; do
+    add "${pair%:*}/b.h" "#include \"${pair#*:}/a.h\"" "${pair%:*}/b.h:1: ${pair%:*}/ may not use"
+done
+add node/data/x.h '#include "node/data/y.h"'
+add node/data/y.h '#include "node/data/x.h"'    'node/data/x: is part of a circle'
+finds includes
 
-plant base/hold.c 'int f(void)\n{\n    return atoi("1");\n}';     finds banned 'base/hold.c:11: atoi'
-plant tests/lib/x.c 'void f(void)\n{\n    system("ls");\n}';      finds banned 'tests/lib/x.c:3: system'
-plant base/hold.c '/* strcpy(a, b) */ void g(void) { strcpy(a, b); }'; finds banned 'base/hold.c:9: strcpy'
-plant raft/engine.c 'int f(void)\n{\n    return time(0);\n}';     finds banned 'raft/engine.c:3: time'
-plant node/a.c 'void f(void)\n{\n    assert(1);\n}';              finds banned 'node/a.c:3: assert'
-plant base/hold.c '/* strcpy(a, b)\n gets(x) */ // rand()\nint my_system(int a); int b = x.system(3);'; content banned
-clean_tree
+add base/hold.c 'int a = atoi("1");'            'base/hold.c:9: atoi'
+add base/hold.c '/* a */ strcpy(a, b); /* b */' 'base/hold.c:10: strcpy'
+add tests/lib/x.c 'system("ls");'               'tests/lib/x.c:1: system'
+add raft/engine.c 'return time(0);'             'raft/engine.c:1: time'
+add node/health/a.c 'return time(0);'           'node/health/a.c:1: time'
+add node/a.c 'assert(1);'                       'node/a.c:1: assert'
+add node/a.c 'int feed_trouble;'                'node/a.c:2: a retired word'
+finds banned
 
-long() { echo "int $2(void)"; echo '{'; yes '    x++;' | head -n "$1"; echo '}'; }
-long 70 fits >>base/hold.c;          content length; clean_tree
-long 71 grows >>base/hold.c;         finds length 'base/hold.c:10: grows has 71 lines'
-plant base/hold.c 'int f(void) {\n}'; finds length 'base/hold.c:9: the brace'
-yes '/**/' | head -n 801 >ctl/a.h;   finds length 'ctl/a.h:801:'
+long() { printf 'int %s(void)\n{\n%s\n}' "$2" "$(seq "$1")"; }
+files() { mkdir ctl/mail && for n in $(seq "$1"); do : >"ctl/mail/$n.h"; done; }
+add base/a.c "$(long 70 fits)"
+files 25
+finds length
+wide=$(printf '%0101d' 0)
+add base/a.c "$(long 71 grows)"                 'base/a.c:2: grows has 71 lines'
+add base/hold.c 'int f(void) {\n}'              'base/hold.c:9: the brace'
+for file in base/b.c README.md tools/a.py tests/house/a.sh tests/system/mail/test_a.py; do
+    add "$file" "$wide"                         "$file:1: 101 columns"
+done
+add docker/run "#!/bin/sh\n$wide"               'docker/run:2: 101 columns'
+add tests/real/old.sh "#$wide"                  'tests/real/old.sh:3: 102 columns'
+files 26
+expected+=('ctl/mail/:1: 26 files')
+finds length
 
-wide="/* $(printf '%095d' 0) */"
-plant base/hold.c "$wide";           finds length 'base/hold.c:9: 101 columns'
-plant tests/a.sh '# Whose it is.';   finds length 'tests/a.sh:1: the subject'
-plant README.md 'Nobody';            finds length 'README.md:1: the subject'
-
-plant raft/engine.h '/* U1, U2 */';                     finds messages 'raft/engine.h:3: docs/design does not explain U2'
-plant docs/design/engine.md '`raft/gone.c`';            finds messages 'docs/design/engine.md:4: there is no raft/gone.c'
-plant docs/design/engine.md '`U1_a_test_that_is_gone`'; finds messages 'docs/design/engine.md:4: there is no U1_a_test'
+add raft/engine.h '/* U1, U2 */'                'raft/engine.h:3: docs/design does not explain U2'
+add docs/design/engine.md '`raft/gone.c`'       'docs/design/engine.md:4: there is no raft/gone.c'
+add docs/design/engine.md '`U1_a_test_is_gone`' 'docs/design/engine.md:5: there is no U1_a_test'
+finds messages
 
 slash=/
-plant tools/x.sh "cd ${slash}work/main";                finds machine 'tools/x.sh:1:'
-plant base/hold.c "${slash}* ${slash}tmp/build-x *${slash}"; finds machine 'base/hold.c:9:'
-plant tools/x.sh "FROM docker.${slash#/}io/debian";     finds machine 'tools/x.sh:1:'
+add tools/x.sh "cd ${slash}work/main"           'tools/x.sh:1:'
+add base/hold.c "${slash}tmp/build-x"           'base/hold.c:9:'
+add tools/x.sh "FROM docker.${slash#/}io/a"     'tools/x.sh:2:'
+finds machine
 
-sed -i 's,return a;,return (int)time(0);,' raft/rules/lag.c;             finds purity 'raft/rules/lag.c:1: uses time'
-sed -i 's,return a;,return malloc(1) != 0;,' raft/rules/lag.c;           finds purity 'raft/rules/lag.c:1: uses malloc'
-sed -i 's,return 0;,return getenv("A") != 0;,' storage/apply.c;          finds purity 'storage/apply.c:1: uses getenv'
-sed -i 's,return 0;,hold(); return 0;,' storage/apply.c;                 finds purity 'base/hold.c:1: uses printf'
+add raft/rules/lag.c 'f() { time(0); }'         'raft/rules/lag.c:1: uses time'
+add raft/rules/lag.c 'g() { return malloc(1); }' 'raft/rules/lag.c:1: uses malloc'
+add storage/apply.c 'h() { getenv("A"); }'      'storage/apply.c:1: uses getenv'
+add storage/apply.c 'i() { hold(); }'           'base/hold.c:1: uses printf'
+finds purity
+
+add mailhost/b.c 'int b;'                       'mailhost/b.c:1: is linked into mailquorumd'
+add node/c.c 'int c;'                           'node/c.c:1: is linked into mailfeed'
+add raft/d.c 'int d;'                           'raft/d.c:1: is linked into mailfeed'
+add storage/e.c 'int e;'                        'storage/e.c:1: is linked into mailfeed'
+ALSO='mailhost/b.c node/c.c raft/d.c storage/e.c' finds linked
+
+add ctl/errors.h '\nenum status bare(void);'    'ctl/errors.h:10: bare()'
+add ctl/errors.h '/* OK if it works. */\nenum status vague(void);' 'ctl/errors.h:12: vague()'
+finds errors
+
+add docker/run '#!/bin/sh\necho $1'             'docker/run:2:'
+add tests/real/old.sh 'cd "$1"'                 'tests/real/old.sh:3:'
+finds shellcheck
+
+add tools/good.py 'print(unknown)'              'tools/good.py:2:'
+finds flake8
+
+add storage/apply.c 'void twice(void *p) { apply(p); free(p); }' 'storage/apply.c:10:'
+add node/a.c 'this is no C'                     'node/a.c:1: the analyser failed'
+finds analyser
 
 if command -v clang-format-14 >/dev/null; then
-    export MQ_FORMAT_STRICT=1
-    clean_tree
-    cp "$house/../../.clang-format" .clang-format
-    content format
-    plant base/hold.c 'int  f( void );';              finds format 'base/hold.c:9: clang-format-14'
+    finds format
+    add base/hold.c 'int  f( void );'           'base/hold.c:9: clang-format-14'
+    finds format
 fi
 
 echo "house selftest: $passed held, $failed did not"

@@ -32,10 +32,10 @@
 #   cluster_links PROXY DIR    before a start: makes every node connect to every other node through
 #                              its own link of the link proxy, named FROM-TO
 #   cluster_link LINE...       sends commands to the link proxy, such as 'bj1-sh1 cut' or '* heal'
-#                              (tests/cluster/linkproxy.c)
+#                              (tests/tools/linkproxy.c)
 #   cluster_cleanup            kills what is left (for a trap)
 #
-# Where the machine is slow, they wait $MQ_PATIENCE times as long (test.sh).
+# Where the machine is slow, they wait $MQ_PATIENCE times as long.
 # CLUSTER_CA, CLUSTER_CERT, CLUSTER_KEY: the administrator's, for programs of ours.
 
 cluster_free_port() {
@@ -161,7 +161,10 @@ cluster_address() {
     (IFS=, && echo "${out[*]}")
 }
 
-cluster_ctl() { "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" "$@"; }
+# The search for leaks doubles the cost of a call. The unit tests of ctl/ do that search.
+cluster_ctl() {
+    ASAN_OPTIONS=detect_leaks=0 "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" "$@"
+}
 
 cluster_leader() {
     local leader end=$((SECONDS + 20 * ${MQ_PATIENCE:-1}))
@@ -186,20 +189,24 @@ cluster_missing_() {
 }
 
 cluster_wait() {
-    local seconds=$(($1 * ${MQ_PATIENCE:-1})) home=${2:-} missing='' end
+    local seconds=$(($1 * ${MQ_PATIENCE:-1})) home=${2:-} missing='' end node
     end=$((SECONDS + seconds))
     while [[ $SECONDS -le $end ]]; do
         missing=$(cluster_missing_ "$home")
         [[ $missing != nothing ]] || return 0
-        sleep 0.1
+        sleep 0.3
     done
     echo "the cluster is not whole after $seconds s: ${missing:-no answer}" >&2
+    for node in ${CLUSTER_NODES:-}; do
+        cluster_running "$node" && echo "$node runs:" || echo "$node does not run:"
+        tail -n 4 "$CLUSTER_DIR/$node/log" | cut -c1-240
+    done >&2
     return 1
 }
 
 cluster_user() {
     local tries said
-    for tries in {1..100}; do
+    for tries in $(seq $((100 * ${MQ_PATIENCE:-1}))); do
         if said=$(cluster_ctl user assign "$1" "$2" 2>&1); then return 0; fi
         sleep 0.1
     done
@@ -222,8 +229,8 @@ cluster_feed() {
     for node in "$@"; do printf 'nodes = %s@%s\n' "$node" "$(cluster_address "$node")"; done
 }
 
-# Each node gets a founding file whose addresses are the proxy's ports. The nodes connect to the
-# addresses in that file, and the identity of the founding does not change.
+# Each node gets a bootstrap file whose addresses are the proxy's ports. The nodes connect to the
+# addresses in that file, and the identity of the layout does not change.
 cluster_links() {
     local proxy=$1 dir=$2 from to real args=()
     for from in $CLUSTER_NODES; do
@@ -233,13 +240,13 @@ cluster_links() {
             cluster_free_port || return 1
             args+=("$from-$to=$CLUSTER_PORT:$real")
             # ports have five digits, so the length of the protobuf string stays
-            perl -pi -e "s/\Q$real\E/127.0.0.1:$CLUSTER_PORT/g" "$CLUSTER_DIR/$from/founding.pb"
+            perl -pi -e "s/\Q$real\E/127.0.0.1:$CLUSTER_PORT/g" "$CLUSTER_DIR/$from/bootstrap.pb"
         done
     done
     CLUSTER_LINKS=$dir/control
     "$proxy" --control "$CLUSTER_LINKS" "${args[@]}" >"$dir/proxy.log" 2>&1 &
     CLUSTER_PROXY=$!
-    for _ in {1..100}; do
+    for _ in $(seq $((100 * ${MQ_PATIENCE:-1}))); do
         if grep -q ready "$dir/proxy.log"; then return 0; fi
         sleep 0.1
     done

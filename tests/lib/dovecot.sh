@@ -17,7 +17,6 @@
 #   dovecot_adm ...       runs doveadm for the instance that DOVECOT_CONF names
 #   dovecot_without_domains
 #                         prints the setting that maps anna@example.org to the user anna
-#   dovecot_attributes    prints the settings for Sieve scripts, METADATA and ACLs
 #   dovecot_deliver USER [< MESSAGE]
 #                         delivers the message on stdin to INBOX, as LMTP would (dovecot-lda)
 #   dovecot_kill DIR      sends kill -9 to the master and all its children, to simulate a fire
@@ -29,7 +28,6 @@
 #   DOVECOT_TRAPS=yes     lets reading mail do damage. Sessions expunge mail older than a second in
 #                         Trash, Old/* and Sent Items. The plugin last_login writes
 #                         DIR/home/last-login.
-#   DOVECOT_FORMAT=...    stores mail in this format: sdbox or mdbox
 #   DOVECOT_LINES=...     puts these lines last in the configuration
 #   DOVECOT_HINTS=127.0.0.1:PORT
 #                         reports each change to mailfeed's `hints` at that address
@@ -42,17 +40,6 @@ dovecot_version() { dovecot --version 2>/dev/null | sed 's/^\([0-9]*\.[0-9]*\).*
 
 dovecot_without_domains() {
     [[ $(dovecot_version) == 2.3 ]] && echo 'auth_username_format = %Ln' || echo 'auth_username_format = %{user | username | lower}'
-}
-
-dovecot_attributes() {
-    if [[ $(dovecot_version) == 2.3 ]]; then
-        printf '%s\n' 'mail_attribute_dict = file:%h/attributes' 'mail_plugins = acl' \
-            'plugin {' 'acl = vfile' 'sieve = file:~/sieve;active=~/active.sieve' '}'
-    else
-        printf '%s\n' 'mail_attribute {' 'dict file {' 'path = %{home}/attributes' '}' '}' \
-            'mail_plugins {' 'acl = yes' '}' 'acl_driver = vfile' \
-            'sieve_script personal {' 'path = ~/sieve' 'active_path = ~/active.sieve' '}'
-    fi
 }
 
 dovecot_free_port() {
@@ -129,7 +116,7 @@ dovecot_config_23_() {
     cat <<CONF
 protocols = imap lmtp
 disable_plaintext_auth = no
-mail_location = ${DOVECOT_FORMAT:-maildir}:~/Maildir
+mail_location = maildir:~/Maildir
 mailbox_list_index = yes
 lmtp_save_to_detail_mailbox = no
 lda_mailbox_autocreate = yes
@@ -216,7 +203,7 @@ protocols {
   lmtp = yes
 }
 auth_allow_cleartext = yes
-mail_driver = ${DOVECOT_FORMAT:-maildir}
+mail_driver = maildir
 mail_path = ~/Maildir
 mailbox_list_index = yes
 lda_mailbox_autocreate = yes
@@ -287,7 +274,7 @@ dovecot_start() {
     { dovecot_config_ "$dir" "$imap" "$lmtp" && dovecot_config_public_ "$dir" && dovecot_config_traps_ "$dir" && printf '%s\n' "${DOVECOT_LINES:-}"; } >"$dir/dovecot.conf" || return 1
     dovecot_use "$dir"
     dovecot -c "$DOVECOT_CONF" >"$dir/start.log" 2>&1 || { cat "$dir/start.log" >&2; return 1; }
-    for tries in {1..100}; do
+    for tries in $(seq $((100 * ${MQ_PATIENCE:-1}))); do
         if (exec 3<>"/dev/tcp/127.0.0.1/$imap") 2>/dev/null; then return 0; fi
         sleep 0.1
     done
@@ -358,7 +345,7 @@ dovecot_stop() {
     [[ -f $dir/run/master.pid ]] || return 0
     pid=$(<"$dir/run/master.pid")
     kill "$pid" 2>/dev/null || return 0
-    for tries in {1..100}; do
+    for tries in $(seq $((100 * ${MQ_PATIENCE:-1}))); do
         kill -0 "$pid" 2>/dev/null || return 0
         [[ $(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null) != Z* ]] || return 0 # dead; nobody waits for it
         sleep 0.1

@@ -2,7 +2,7 @@
 # evil.sh: hostile names in a running cluster, and every screen of clusterctl that shows them.
 # Sourced after cluster.sh; the cluster has a shard `mail`. `few`: only some of the names.
 #
-#   evil_submit TOOLS DIR all|few    mailboxes, a queue, a feed's troubles (TOOLS/evil), users and
+#   evil_submit TOOLS DIR all|few    mailboxes, a queue, a feed's problems (TOOLS/evil), users and
 #                                    dictionary entries
 #   evil_look DIR all|few FORMAT...  each command that reads, as table wide json ndjson csv nagios
 #   evil_judge DIR                   prints what is wrong in DIR/look; fails when anything is
@@ -27,7 +27,7 @@ evil_submit() {
 # What reads, and what refuses a name: one line each, words parted by tabs.
 evil_commands_() {
     local line name
-    printf '%s\n' status 'status --local' members shards lag 'lag --eta' 'explain mail' 'top --once' events verify \
+    printf '%s\n' status 'status --local' members shards lag 'lag --eta' 'explain mail' events verify \
         'mailbox list anna' 'feed list' 'feed show' 'store list' 'report lost-site beijing' 'queue list' 'queue list mx1' \
         'queue show mx1 E1' 'queue show mx1 E30' 'op list' 'config get' 'config diff' 'complete -- explain' | tr ' ' '\t'
     while IFS= read -r line; do

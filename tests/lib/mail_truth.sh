@@ -63,7 +63,7 @@ mail_record() {
 }
 
 mail_same() {
-    local dir=$1 until=$((SECONDS + $2)) nodes=$3 node
+    local dir=$1 until=$((SECONDS + $2 * ${MQ_PATIENCE:-1})) nodes=$3 node
     shift 4
     for node in $nodes; do
         until

@@ -3,12 +3,13 @@
 #
 #   members_start DIR LAYOUT   a running cluster with the users u1 and u2. Its logs are small, so a
 #                              new node needs a copy of the state
-#   members_load               starts the ledger (tests/cluster/ledger.c) against all data nodes
+#   members_load               starts the ledger (tests/tools/ledger.c) against all data nodes
 #   members_load_holds         ends it; succeeds if all that was acknowledged is there, once
 #   order NOUN VERB NAME ...   a dangerous command, confirmed
 #   invite VERB NODE ...       member add or replace with a join file, and join in a new directory
 #   joins NODE                 starts it, and waits for the end of the change
-#   voters N                   has each shard N voters?
+#   shard_has CONDITION        waits until this jq condition holds for each shard
+#   voters N                   waits until each shard has N voters
 #   finding ID                 does status have it?
 #   follow_hint ID             runs the command that status prints for it
 #   writes                     can a write be made?
@@ -72,7 +73,10 @@ invite() {
 
 settles() { cluster_ctl member watch --timeout "$((90 * ${MQ_PATIENCE:-1}))s"; }
 joins() { cluster_start "$1" && settles; }
-voters() { { cluster_ctl -o json shards || true; } | jq -e --argjson n "$1" 'all(.data.shards[]; .voters == $n)'; }
+# During an election `shards` has no answer.
+shard_has_now_() { { cluster_ctl -o json shards || true; } | jq -e "all(.data.shards[]; $1)"; }
+shard_has() { until_ 60 shard_has_now_ "$1"; }
+voters() { shard_has ".voters == $1"; }
 finding() { { cluster_ctl -o json status || true; } | jq -er --arg id "$1" 'first(.messages[] | select(.id == $id)) | .hint // ""'; }
 follow_hint() {
     local hint

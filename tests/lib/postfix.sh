@@ -13,6 +13,7 @@
 #                         routes mail for DOMAIN to NEXTHOP, and replaces an earlier route for
 #                         DOMAIN. NEXTHOP is as in transport(5): lmtp:inet:127.0.0.1:PORT,
 #                         lmtp:unix:SOCKET, smtp:[127.0.0.1]:PORT, error:..., retry:..., discard:
+#   postfix_reload DIR    reads the configuration again, and waits for the new queue manager
 #   postfix_closed_port   sets POSTFIX_CLOSED_PORT to a loopback port on which no process listens
 #   postfix_use DIR       points the POSTFIX_ variables at an instance that was started earlier (for
 #                         two sites side by side)
@@ -161,16 +162,33 @@ postfix_start() {
     mkdir -p "$dir/etc" "$dir/queue" "$dir/data" "$dir/log" && chmod 755 "$dir" "$dir/etc" "$dir/log" && chown postfix "$dir/data" || return 1
     touch "$dir/etc/transport" "$dir/etc/dynamicmaps.cf" "$dir/log/mail.log"
     echo "$port" >"$dir/port"
-    postfix_main_cf_ "$dir" "postfix-$(basename "$dir")" >"$dir/etc/main.cf"
+    # Only the last line of a key stays. Each process warns of a repeated key, even postlogd, which
+    # hangs for ever if its own socket is full.
+    postfix_main_cf_ "$dir" "postfix-$(basename "$dir")" | tac | awk '!seen[$1]++' | tac \
+        >"$dir/etc/main.cf"
     postfix_master_cf_ "$port" >"$dir/etc/master.cf"
     postfix_use "$dir"
     postfix -c "$POSTFIX_CONF" start >"$dir/log/start.log" 2>&1 || { tail -n 20 "$dir/log/start.log" "$POSTFIX_LOG" >&2; return 1; }
-    for tries in {1..200}; do
+    for tries in $(seq $((200 * ${MQ_PATIENCE:-1}))); do
         if (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then return 0; fi
         sleep 0.05
     done
     echo "Postfix did not answer on port $port after $tries tries" >&2
     tail -n 20 "$POSTFIX_LOG" >&2
+    return 1
+}
+
+# The old queue manager would serve a flush with the old settings, or end in the middle of it.
+postfix_reload() {
+    local master old new
+    master=$(postfix_pid_ "$1")
+    old=$(pgrep -P "$master" -x qmgr)
+    postfix -c "$1/etc" reload >/dev/null 2>&1 || return 1
+    for _ in $(seq $((200 * ${MQ_PATIENCE:-1}))); do
+        if new=$(pgrep -P "$master" -x qmgr) && [[ -z $old || $new != *"$old"* ]]; then return 0; fi
+        sleep 0.05
+    done
+    echo "Postfix $master has no new queue manager after a reload" >&2
     return 1
 }
 
@@ -180,7 +198,7 @@ postfix_route() {
     local dir=$1 domain=$2 nexthop=$3
     { grep -v "^$domain " "$dir/etc/transport"; echo "$domain $nexthop"; } >"$dir/etc/transport.new"
     mv "$dir/etc/transport.new" "$dir/etc/transport"
-    [[ -z $(postfix_pid_ "$dir") ]] || postfix -c "$dir/etc" reload >/dev/null 2>&1
+    [[ -z $(postfix_pid_ "$dir") ]] || postfix_reload "$dir"
 }
 
 # swaks is not everywhere; SMTP by hand is ten lines.
@@ -217,7 +235,7 @@ postfix_ids() {
 }
 
 postfix_wait_idle() {
-    local dir=$1 until=$((SECONDS + $2)) busy
+    local dir=$1 until=$((SECONDS + $2 * ${MQ_PATIENCE:-1})) busy
     while :; do
         busy=$(postqueue -c "$dir/etc" -j 2>/dev/null | grep -cE '^\{"queue_name": "(active|incoming|maildrop)"')
         [[ $busy -ne 0 ]] || return 0
@@ -246,7 +264,7 @@ postfix_sink_start() {
     disown $!
     # shellcheck disable=SC2034 # read by those who source this file
     POSTFIX_SINK_PORT=$port
-    for tries in {1..100}; do
+    for tries in $(seq $((100 * ${MQ_PATIENCE:-1}))); do
         if (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then return 0; fi
         sleep 0.05
     done
@@ -263,7 +281,7 @@ postfix_sink_stop() {
 # Waits until no process of the instance is left: the master, and what it started.
 postfix_gone_() {
     local dir=$1 group=$2 tries
-    for tries in {1..200}; do
+    for tries in $(seq $((200 * ${MQ_PATIENCE:-1}))); do
         kill -0 -- "-$group" 2>/dev/null || { rm -f "$dir/queue/pid/master.pid"; return 0; }
         sleep 0.05
     done

@@ -140,7 +140,9 @@ static void rights_table_each(const char *section, const ProtobufCMessageDescrip
         const ProtobufCFieldDescriptor *f = &whole->fields[i];
         rights_try_one(section, whole, f, NULL, try, arg);
         for (size_t n = 0; n < sizeof(flags) / sizeof(flags[0]); n++) {
-            if (protobuf_c_message_descriptor_get_field_by_name(f->descriptor, flags[n]) != NULL) {
+            const ProtobufCFieldDescriptor *flag =
+                protobuf_c_message_descriptor_get_field_by_name(f->descriptor, flags[n]);
+            if (flag != NULL && flag->type != PROTOBUF_C_TYPE_UINT32) {
                 rights_try_one(section, whole, f, flags[n], try, arg);
             }
         }

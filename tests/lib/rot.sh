@@ -3,7 +3,7 @@
 # cluster.sh and suite.sh.
 #
 #   rot_cluster TOOLS      starts the cluster in $MQ_TMP/rot, with user anna and some rows
-#   rot_round TOOLS SEED   stops a node, damages one of its stores (tests/cluster/rot.c), and starts
+#   rot_round TOOLS SEED   stops a node, damages one of its stores (tests/tools/rot.c), and starts
 #                          it again. While others write, the node may exit once more. The round then
 #                          restarts it, as systemd would, and counts that in ROT_RESTARTS. At the
 #                          end, all copies must be intact and equal, and must hold everything that

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# suite.sh: the frame of a suite (see test.sh). Sourced.
+# suite.sh: the frame of an old test script (see tests/system/programs.py). Sourced.
 #
 #   suite_begin NAME [HOOK]    Starts counting tests. However the script ends, it calls HOOK (to
 #                              clean up) and prints the closing line. The exit code is 0 only if no
@@ -9,7 +9,7 @@
 #   ok NAME, failed NAME       Record a test whose outcome the suite has determined itself.
 #   skip NAME WHY
 #   until_ SECONDS COMMAND...  Succeeds if COMMAND succeeds in time. On a slow machine it waits
-#                              $MQ_PATIENCE times as long (test.sh).
+#                              $MQ_PATIENCE times as long.
 #   ends CODE COMMAND...       Succeeds if COMMAND exits with CODE. A program must exit within 30 s.
 #
 # MQ_TMP exists after suite_begin. If the command of a `check` sets SUITE_NOTE, `check` prints that
@@ -57,11 +57,12 @@ check() {
 }
 
 until_() {
-    local end=$((SECONDS + $1 * ${MQ_PATIENCE:-1}))
+    local end=$((SECONDS + $1 * ${MQ_PATIENCE:-1})) began=$SECONDS
     shift
     while ! "$@"; do
         [[ $SECONDS -le $end ]] || return 1
-        sleep 0.2
+        # A look starts programs. A long wait must not take the processor from the product.
+        if ((SECONDS - began < 2)); then sleep 0.2; else sleep 0.7; fi
     done
 }
 

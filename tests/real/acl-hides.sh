@@ -17,4 +17,4 @@ dovecot_adm acl set -u "$CASE" Archive owner lookup read || fail "no ACL"
 dovecot_adm acl set -u "$CASE" Locked owner lookup || fail "no ACL"
 site_feed
 holds "$CASE" 'INBOX 1' 'Archive 3' 'Locked 2'
-no_trouble
+no_problem

@@ -11,6 +11,6 @@ cluster_user "$CASE" mail || fail "user $CASE"
 holds "$CASE" 'INBOX 2'
 no_advice() { ! grep -q "user assign $CASE" <<<"$(cluster_ctl status)"; }
 until no_advice; do
-    [[ $((SECONDS - began)) -lt 60 ]] || fail 'status still asks for the assignment'
+    [[ $((SECONDS - began)) -lt $((60 * ${MQ_PATIENCE:-1})) ]] || fail 'status still asks for the assignment'
     sleep 0.2
 done

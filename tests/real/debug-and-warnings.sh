@@ -15,4 +15,4 @@ holds "$CASE" 'INBOX 2' 'Old 1'
 dovecot_adm mailbox delete -u "$CASE" Old 2>/dev/null || fail "the folder is not deleted"
 site_changes
 holds "$CASE" 'INBOX 2'
-no_trouble
+no_problem

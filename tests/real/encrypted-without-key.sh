@@ -20,4 +20,4 @@ site_mail "$CASE" Sent 2
 grep -rqs 'Subject: INBOX' "$HOST/d/home/$CASE" && fail "the mail is not encrypted"
 site_feed
 holds "$CASE" 'INBOX 3' 'Sent 2'
-no_trouble
+no_problem

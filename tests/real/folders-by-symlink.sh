@@ -12,4 +12,4 @@ ln -s "$home/$CASE-team/Maildir/.Projects" "$home/volume/$CASE/.Projects"
 site_feed
 holds "$CASE" 'INBOX 2' 'Projects 3'
 holds "$CASE-team" 'INBOX 1' 'Projects 3'
-no_trouble
+no_problem

@@ -10,4 +10,4 @@ site_mail "$CASE" INBOX 3
 site_mail "$CASE" Sent 2 '\Seen'
 site_feed
 holds "$CASE" 'INBOX 3' 'Sent 2'
-no_trouble
+no_problem

@@ -14,4 +14,4 @@ holds "$CASE" 'INBOX 2' 'Work/v1.2 ~ 50% "new" 3' 'Größe/日本 1'
 dovecot_adm mailbox rename -u "$CASE" Größe/日本 Work/Japan || fail "no rename"
 site_changes
 holds "$CASE" 'INBOX 2' 'Work/v1.2 ~ 50% "new" 3' 'Work/Japan 1'
-no_trouble
+no_problem

@@ -22,4 +22,4 @@ holds "$CASE" 'INBOX 4'
 dovecot_adm expunge -u "$CASE" mailbox INBOX uid 2:3 || fail "nothing expunged"
 site_changes
 holds "$CASE" 'INBOX 2' 'EXPUNGED 2'
-no_trouble
+no_problem

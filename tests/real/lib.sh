@@ -35,7 +35,7 @@
 #                         cannot hold all that doveadm says
 #   says TEXT             waits until `clusterctl status` says this (a regular expression)
 #   says_not TEXT         waits until it does not
-#   no_trouble            waits for two more sweeps, in which the feed complains of nothing
+#   no_problem            waits for two more sweeps, in which the feed complains of nothing
 #   logs TEXT             waits until the feed's log has it
 #   fail WHY              ends the case
 
@@ -151,7 +151,7 @@ folders_are() {
 holds() {
     local user=$1
     until_ 20 folders_are "$@" || { diff "$HOST/expected" "$HOST/folders"; fail "the node holds other folders of $user (>) than it should (<)"; }
-    MAIL_SEPARATOR=$SEPARATOR mail_same "$HOST" $((20 * ${MQ_PATIENCE:-1})) bj1 -- "$user" || fail "the record of $user"
+    MAIL_SEPARATOR=$SEPARATOR mail_same "$HOST" 20 bj1 -- "$user" || fail "the record of $user"
 }
 
 fate_() { cluster_ctl -o json queue show "$CASE" "$1" 2>/dev/null | jq -r '.data.items[0] | if .closed then .outcome else .state end'; }
@@ -168,7 +168,7 @@ says() { until_ 20 status_says_ "$1" || { cat "$HOST/status"; fail "clusterctl s
 
 sweeps_() { grep -o 'event=feed.status sweep=[0-9]*' "$HOST/feed.log" | tail -n 1 | grep -o '[0-9]*$' || echo 0; }
 swept_() { [[ $(sweeps_) -ge $1 ]]; }
-no_trouble() {
+no_problem() {
     local from
     from=$(wc -l <"$HOST/feed.log")
     until_ 30 swept_ $(($(sweeps_) + 2)) || fail "no sweep ended"

@@ -14,4 +14,4 @@ done
 [[ -f $HOST/d/home/$CASE-old/inbox && -d $HOST/d/home/$CASE-new/sdbox ]] || fail "the mail lies elsewhere"
 site_feed
 for user in "$CASE" "$CASE-old" "$CASE-new"; do holds "$user" 'INBOX 2' 'Work 3'; done
-no_trouble
+no_problem

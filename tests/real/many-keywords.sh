@@ -8,4 +8,4 @@ for n in {1..40}; do keywords+=("tag$n"); done
 dovecot_adm flags add -u "$CASE" "${keywords[*]}" mailbox INBOX uid 1:2 || fail "no keywords"
 site_feed
 holds "$CASE" 'INBOX 3'
-no_trouble
+no_problem

@@ -18,4 +18,4 @@ holds "$CASE" 'INBOX 2' 'Work 2' 'Old 1'
 dovecot_adm mailbox delete -u "$CASE" Old || fail "the folder is not deleted"
 site_changes
 holds "$CASE" 'INBOX 2' 'Work 2'
-no_trouble
+no_problem

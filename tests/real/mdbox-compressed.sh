@@ -20,4 +20,4 @@ dovecot_adm altmove -u "$CASE" mailbox Old/2019 all || fail "altmove"
 dovecot_adm expunge -u "$CASE" mailbox INBOX uid 2
 site_feed
 holds "$CASE" 'INBOX 2' 'Old/2019 4'
-no_trouble
+no_problem

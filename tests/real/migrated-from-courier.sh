@@ -15,4 +15,4 @@ chown -R --reference="$maildir" "$maildir"
 dovecot_adm mailbox status -u "$CASE" messages '*' '*' # gives them their UIDVALIDITY
 site_feed
 holds "$CASE" 'INBOX 2' 'Plain 3' 'INBOX/Sent 3'
-no_trouble
+no_problem

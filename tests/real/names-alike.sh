@@ -10,4 +10,4 @@ rm -f "$maildir/.Cafe&AwE-"/dovecot*
 dovecot_adm mailbox status -u "$CASE" messages '*' '*' # gives it its UIDVALIDITY
 site_feed
 holds "$CASE" 'INBOX 1' $'Caf\xc3\xa9 2' $'Cafe\xcc\x81 2'
-no_trouble
+no_problem

@@ -18,4 +18,4 @@ done
 site_feed
 mapfile -t listed <"$HOST/listed"
 holds "$CASE" "${listed[@]}"
-no_trouble
+no_problem

@@ -12,4 +12,4 @@ for name in '50% off' 'a*b' 'a"b' 'a\b' "it's" 'R&D' '#1' '(old)' '{1}' 'x~' ' b
 done
 site_feed
 holds "$CASE" "${expected[@]}"
-no_trouble
+no_problem

@@ -14,4 +14,4 @@ done
 site_mail "$CASE smith" Sent 2
 site_changes
 until_ 20 folders_are "$CASE smith" 'INBOX 2' 'Sent 2' || fail "$CASE smith has: $(<"$HOST/folders")"
-no_trouble
+no_problem

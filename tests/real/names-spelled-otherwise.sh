@@ -12,4 +12,4 @@ site_mail "$CASE" INBOX 2
 site_mail "$CASE" Sent
 site_changes
 holds "$listed" 'INBOX 3' 'Sent 1'
-no_trouble
+no_problem

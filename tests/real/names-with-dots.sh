@@ -8,4 +8,4 @@ site_mail "$CASE" INBOX
 site_mail "$CASE" 'example.org/v1.2' 2
 site_feed
 holds "$CASE" 'INBOX 1' 'example.org/v1.2 2'
-no_trouble
+no_problem

@@ -15,4 +15,4 @@ site_mail "$CASE" INBOX
 site_mail "$CASE" Sent 2
 site_feed
 holds "$CASE" 'INBOX 1' 'Sent 2'
-no_trouble
+no_problem

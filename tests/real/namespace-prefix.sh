@@ -12,4 +12,4 @@ site_mail "$CASE" INBOX.Work.2026 1 '\Flagged'
 dovecot_adm mailbox subscribe -u "$CASE" INBOX.Work
 site_feed
 holds "$CASE" 'INBOX 1' 'INBOX/Work 2' 'INBOX/Work/2026 1'
-no_trouble
+no_problem

@@ -13,4 +13,4 @@ site_mail "$CASE" Sent
 site_mail "$CASE" Archive/2025 2 '\Seen'
 site_feed
 holds "$CASE" 'INBOX 1' 'Sent 1' 'Archive/2025 2'
-no_trouble
+no_problem

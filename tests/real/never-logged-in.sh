@@ -7,7 +7,7 @@ sed -i "s,/home/$CASE-homeless,/nowhere/$CASE," "$HOST/d/passwd"
 dovecot_passwd_changed "$HOST/d"
 site_feed
 holds "$CASE" 'INBOX 1'
-no_trouble
+no_problem
 says_not MQ-FEED
 site_mail "$CASE-new" INBOX 2
 site_changes

@@ -14,4 +14,4 @@ logs 'event=feed.keywords_dropped'
 until_ 20 folders_are "$CASE" 'INBOX 7' || fail "not all messages are recorded"
 cluster_ctl -o json --node bj1 --local mailbox show "$CASE" INBOX --messages | jq -c '[.data.messages[].keywords] | sort' >"$HOST/keywords"
 [[ $(<"$HOST/keywords") == '[[],[],[],[],[],["$Fine"],["$Fine"]]' ]] || fail "keywords: $(<"$HOST/keywords")"
-no_trouble
+no_problem

@@ -7,4 +7,4 @@ site_mail "$CASE" Sent 2
 site_mail "$CASE" 'Work/2026 & later' 1 '\Flagged' Important
 site_feed
 holds "$CASE" 'INBOX 3' 'Sent 2' 'Work/2026 & later 1'
-no_trouble
+no_problem

@@ -11,7 +11,7 @@ site_feed_postfix
 site_queue team@mx.test
 alias=$ID
 fate_is "$alias" deferred
-sed -i /defer_transports/d "$HOST/p/etc/main.cf" && postfix -c "$HOST/p/etc" reload 2>/dev/null
+sed -i /defer_transports/d "$HOST/p/etc/main.cf" && postfix_reload "$HOST/p"
 postfix_flush "$HOST/p"
 fate_is "$alias" requeued
 ID=$(postfix_ids "$HOST/p")

@@ -10,7 +10,7 @@ site_queue r@slow.test
 fate_is "$ID" deferred
 # The filter: it takes a message and gives it back to Postfix at once.
 printf '127.0.0.1:%s inet n - n - - smtpd\n  -o content_filter=\n' "$filter" >>"$HOST/p/etc/master.cf"
-postfix -c "$HOST/p/etc" reload 2>/dev/null
+postfix_reload "$HOST/p"
 postfix_flush "$HOST/p"
 fate_is "$ID" delivered
 fate_is "$(postfix_ids "$HOST/p")" deferred

@@ -30,4 +30,4 @@ postfix_flush "$HOST/p"
 fate_is "$ID" delivered
 site_changes
 holds "$CASE" 'INBOX 2'
-no_trouble
+no_problem

@@ -9,5 +9,5 @@ site_feed
 for i in 1 2; do
     until_ 20 folders_are "$CASE" 'INBOX 2' || fail "the node holds: $(<"$HOST/folders")"
     until_ 20 folders_are "$CASE-bo" 'INBOX 1' || fail "the node holds: $(<"$HOST/folders")"
-    no_trouble
+    no_problem
 done

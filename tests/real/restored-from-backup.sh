@@ -11,8 +11,9 @@ dovecot_adm expunge -u "$CASE" mailbox INBOX uid 1
 site_mail "$CASE" Drafts 1
 site_feed
 holds "$CASE" 'INBOX 4' 'Sent 2' 'Drafts 1'
-mv "$home/Maildir" "$home/lost" && mv "$home/backup" "$home/Maildir"
-site_changes
+site_feed_stop # a look between the two moves would make Dovecot create an empty Maildir
+mv "$home/Maildir" "$home/lost" && mv -T "$home/backup" "$home/Maildir" || fail "no restore"
+site_feed
 until_ 20 folders_are "$CASE" 'INBOX 3' 'Sent 2' || fail "the node holds: $(<"$HOST/folders")"
 site_mail "$CASE" INBOX 2 # under UIDs that others had
 site_changes

@@ -1,7 +1,7 @@
 #!/bin/bash
 # run.sh BUILD [CASE...]: runs these cases, or all, against the Dovecot of this machine and one
-# small cluster. tests/real/lib.sh says what a case is. With REAL_SECONDS no case begins after so
-# many. The last line counts; exit 1 when a case failed.
+# small cluster. tests/real/lib.sh says what a case is.
+# The last line counts; exit 1 when a case failed.
 set -uo pipefail
 export LC_ALL=C
 cd "$(dirname "$0")/../.." || exit 2
@@ -31,14 +31,13 @@ if [[ $# -eq 0 ]]; then
 fi
 for name in "$@"; do
     file=tests/real/$name.sh
-    [[ -z ${REAL_SECONDS:-} || $SECONDS -lt $REAL_SECONDS ]] || break
     needs=$(sed -n 's/^# needs: //p' "$file")
     if [[ $needs == Postfix ]]; then
         postfix_available 2>/dev/null || { skip "$name" "Postfix and root are needed"; continue; }
     elif [[ $needs == mounts ]]; then
         unshare -m mount --version >/dev/null 2>&1 || { skip "$name" "no mounts of its own are allowed here"; continue; }
     elif [[ -n $needs && $needs != "$(dovecot_version)" ]]; then
-        skip "$name" "it is about Dovecot $needs"
+        echo "$name is about Dovecot $needs"
         continue
     fi
     check "$name: $(sed -n '2s/^# *//p' "$file")" run_case "$file"

@@ -10,4 +10,4 @@ site_feed
 holds_one() { folders_are "$CASE" 'INBOX 1' 'Work 3'; }
 until_ 30 holds_one || fail "the node holds: $(<"$HOST/folders")"
 says 'Work.*Work-restored|Work-restored.*Work'
-no_trouble
+no_problem

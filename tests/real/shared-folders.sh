@@ -34,5 +34,5 @@ dovecot_adm mailbox list -u "$CASE-bo" '*' '*' | grep -q "^Shared/$CASE-anna/Tea
 site_feed
 holds "$CASE-anna" 'INBOX 1' 'Team 3'
 until_ 20 folders_are "$CASE-bo" 'INBOX 2' || fail "the node holds: $(<"$HOST/folders")"
-no_trouble
+no_problem
 folders_are "$CASE-bo" 'INBOX 2' || fail "later the node holds: $(<"$HOST/folders")"

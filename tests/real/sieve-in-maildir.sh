@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Dovecot lists the Sieve script in the Maildir as a folder: no trouble, deletions are recorded
+# Dovecot lists the Sieve script in the Maildir as a folder: no problem, deletions are recorded
 site
 site_user
 site_mail "$CASE" INBOX
@@ -12,4 +12,4 @@ holds "$CASE" 'INBOX 1' 'Old 1'
 dovecot_adm mailbox delete -u "$CASE" Old || fail "the folder is not deleted"
 site_changes
 holds "$CASE" 'INBOX 1'
-no_trouble
+no_problem

@@ -42,4 +42,4 @@ site_feed_stop
 site_feed
 holds "$CASE@example.org" 'INBOX 2'
 says_not MQ-FEED
-no_trouble
+no_problem

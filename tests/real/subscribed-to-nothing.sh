@@ -12,4 +12,4 @@ dovecot_adm mailbox subscribe -u "$CASE" Work/2026
 dovecot_adm mailbox unsubscribe -u "$CASE" Work/2025/Q1
 site_changes
 holds "$CASE" 'INBOX 1' 'Work/2025/Q1 2' 'Work/2026 1'
-no_trouble
+no_problem

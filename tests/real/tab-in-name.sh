@@ -10,4 +10,4 @@ rm -f "$maildir/.a&AAk-b"/dovecot*
 dovecot_adm mailbox status -u "$CASE" messages '*' '*' >/dev/null # gives the folder its UIDVALIDITY
 site_feed
 until_ 30 folders_are "$CASE" 'INBOX 1' 'Plain 2' 'a?b 2' || fail "the node holds: $(<"$HOST/folders")"
-no_trouble
+no_problem

@@ -20,7 +20,7 @@ site_mail "$CASE" 'Sent Items' 4
 rm -f "$HOST/d/home/last-login"
 site_feed
 until_ 20 folders_are "$CASE" 'INBOX 2' 'Trash 3' 'Old/2019 2' 'Sent Items 4' || fail "the node holds: $(<"$HOST/folders")"
-no_trouble
+no_problem
 mail_store "$HOST/d/home" >"$HOST/after"
 diff "$HOST/before" "$HOST/after" || fail "the mail store has changed"
 printf 'a LOGOUT\r\n' | dovecot_adm exec imap -u "$CASE" >/dev/null

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The first address of each name is dead: the cluster founds itself, and the feed reports
+# The first address of each name is dead: the cluster bootstraps itself, and the feed reports
 # needs: mounts
 # /etc/hosts is replaced for our programs alone. $HOST may forbid to run programs.
 bin=$(mktemp -d "$MQ_TMP/bin.XXXXXX")

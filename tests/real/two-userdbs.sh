@@ -18,4 +18,4 @@ site_mail "$CASE-more" INBOX 3
 site_feed 'iterate = yes'
 holds "$CASE" 'INBOX 2'
 holds "$CASE-more" 'INBOX 3'
-no_trouble
+no_problem

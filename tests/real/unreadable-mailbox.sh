@@ -13,4 +13,4 @@ chmod 000 "$maildir"/.Secret/cur/1*.M1.host:2,S
 site_feed
 until_ 60 folders_are "$CASE" 'INBOX 1' 'Secret 21' || fail "not all messages are recorded"
 says 'cannot read messages? in mailbox'
-no_trouble
+no_problem

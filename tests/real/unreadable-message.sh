@@ -18,7 +18,7 @@ until_ 30 folders_are "$CASE" 'INBOX 5' 'Work 2' || fail "not all messages are r
 sizes=$(cluster_ctl -o json --node bj1 --local mailbox show "$CASE" INBOX --messages | jq -c '[.data.messages[] | (.size_bytes | tonumber) > 0]')
 [[ $sizes == '[true,true,false,true,true]' ]] || fail "sizes are known: $sizes"
 says 'UID 3\b'
-no_trouble
+no_problem
 chmod 600 "$maildir/cur/$third:2,"
 cluster_ctl mailbox touch "$CASE" >/dev/null # by itself the feed tries it once an hour
 says_not 'UID 3\b'

@@ -20,5 +20,5 @@ chown -R --reference="$HOST/d/home/$CASE" "$HOST/d/home/$CASE/virtual"
 [[ $(dovecot_adm -f flow mailbox status -u "$CASE" messages Virtual/All) == *messages=3* ]] || fail "it is empty"
 site_feed
 until_ 20 folders_are "$CASE" 'INBOX 2' 'Sent 1' || fail "the node holds: $(<"$HOST/folders")"
-no_trouble
+no_problem
 folders_are "$CASE" 'INBOX 2' 'Sent 1' || fail "later the node holds: $(<"$HOST/folders")"

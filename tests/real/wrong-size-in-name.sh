@@ -13,4 +13,4 @@ dovecot_adm fetch -u "$CASE" uid mailbox INBOX >/dev/null
 site_feed
 until_ 20 folders_are "$CASE" 'INBOX 4' || fail "the node holds: $(<"$HOST/folders")"
 says 'UID 1\b'
-no_trouble
+no_problem

@@ -46,31 +46,31 @@ static struct block *dict(const char *user, const char *key, Mq__DictOp__Kind ki
     return pack(&m);
 }
 
-static struct block *founding(struct world *w)
+static struct block *layout(struct world *w)
 {
     Mq__Command m = MQ__COMMAND__INIT;
-    Mq__Founding f = MQ__FOUNDING__INIT;
-    Mq__FoundingNode nodes[SIM_NODES_MAX], *node_list[SIM_NODES_MAX];
-    Mq__FoundingShard shards[SIM_SHARDS_MAX], *shard_list[SIM_SHARDS_MAX];
+    Mq__Layout f = MQ__LAYOUT__INIT;
+    Mq__LayoutNode nodes[SIM_NODES_MAX], *node_list[SIM_NODES_MAX];
+    Mq__LayoutShard shards[SIM_SHARDS_MAX], *shard_list[SIM_SHARDS_MAX];
     for (uint32_t i = 0; i < w->nodes_n; i++) {
-        mq__founding_node__init(&nodes[i]);
+        mq__layout_node__init(&nodes[i]);
         nodes[i].node = i + 1;
         node_list[i] = &nodes[i];
     }
     for (uint32_t i = 0; i < w->shards_n; i++) {
-        mq__founding_shard__init(&shards[i]);
+        mq__layout_shard__init(&shards[i]);
         shards[i].shard = i;
         shards[i].name = w->shards[i].name;
         shard_list[i] = &shards[i];
     }
     f.cluster_id = (ProtobufCBinaryData){16, w->cluster.bytes};
-    f.founding_id = f.cluster_id;
+    f.bootstrap_id = f.cluster_id;
     f.n_nodes = w->nodes_n;
     f.nodes = node_list;
     f.n_shards = w->shards_n;
     f.shards = shard_list;
-    m.body_case = MQ__COMMAND__BODY_FOUNDING;
-    m.founding = &f;
+    m.body_case = MQ__COMMAND__BODY_LAYOUT;
+    m.layout = &f;
     return pack(&m);
 }
 
@@ -128,7 +128,7 @@ struct block *command_new(struct client *c, const struct op *op)
         case KIND_SESSION:
             return session_open();
         case KIND_FOUND:
-            return c->shard == SHARD_DIRECTORY ? founding(w) : owner(w->shards[c->shard].user);
+            return c->shard == SHARD_DIRECTORY ? layout(w) : owner(w->shards[c->shard].user);
         case KIND_COUNTER:
             counter_name(op->counter, name);
             return dict(w->shards[c->shard].user, name, MQ__DICT_OP__KIND__SET, zero, 1);

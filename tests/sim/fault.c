@@ -216,8 +216,8 @@ static void happen(struct world *w, enum sim_fault f)
         case FAULT_TRANSFER:
             transfer(w);
             break;
-        case FAULT_COPY_BREAKS:
-            network_break_copies(w);
+        case FAULT_SNAPSHOT_BREAKS:
+            network_break_snapshots(w);
             break;
         case FAULT_CLEAN_STOP: {
             struct sim_node *n = any_up(w);

@@ -24,7 +24,7 @@ static uint64_t duration_us(struct sim_node *n, enum lane lane)
             return world_between(w, 500, 8000) * n->slow;
         case LANE_APPLY:
             return world_between(w, 20, 400);
-        case LANE_COPY:
+        case LANE_SNAPSHOT:
             return world_between(w, 100, 2000) * n->slow;
         default:
             return world_between(w, 20, 200);

@@ -129,11 +129,12 @@ static void watch_release(void *sm, struct sm_checkpoint *c, bool durable)
     m->inner->ops->checkpoint_release(m->inner->self, c, durable);
 }
 
-static enum status watch_copy_open(void *sm, uint64_t min_index, struct sm_copy **out_copy,
-                                   struct sm_descriptor *out_descriptor)
+static enum status watch_snapshot_open(void *sm, uint64_t min_index,
+                                       struct sm_snapshot **out_snapshot,
+                                       struct sm_descriptor *out_descriptor)
 {
     struct sim_machine *m = of(sm);
-    return m->inner->ops->copy_open(m->inner->self, min_index, out_copy, out_descriptor);
+    return m->inner->ops->snapshot_open(m->inner->self, min_index, out_snapshot, out_descriptor);
 }
 
 static enum status watch_install_begin(void *sm, const struct sm_descriptor *d,
@@ -180,7 +181,7 @@ enum status machine_init(struct sim_machine *m, struct sim_node *n,
     m->ops.checkpoint_begin = watch_begin;
     m->ops.checkpoint_finish = watch_finish;
     m->ops.checkpoint_release = watch_release;
-    m->ops.copy_open = watch_copy_open;
+    m->ops.snapshot_open = watch_snapshot_open;
     m->ops.install_begin = watch_install_begin;
     m->ops.seal = watch_seal;
     m->outer = (struct state_machine){&m->ops, m};

@@ -36,7 +36,7 @@ bool members_settled(struct world *w)
         const struct shard *s = leader_of(w, i);
         settled = s != NULL && shard_members_settled(s);
         for (uint32_t m = 0; settled && m < s->o.members_n; m++) {
-            settled = s->peers[m].seat == shard_wish(&s->o.members[m]);
+            settled = s->peers[m].role == shard_wish(&s->o.members[m]);
         }
     }
     return settled;
@@ -137,7 +137,8 @@ static void on_plant(struct event *e)
     engine_get_configuration(s->engine, &c);
     for (uint32_t i = c.n; i-- > 0 && changed < most;) {
         struct engine_member *m = &c.members[i];
-        bool wanted = shard_wish(&s->o.members[shard_member_find(s, m->replica)]) == SEAT_VOTER;
+        bool wanted =
+            shard_wish(&s->o.members[shard_member_find(s, m->replica)]) == MEMBERSHIP_VOTER;
         if (m->replica != s->o.replica && wanted == promotes &&
             (m->role == MEMBER_VOTER) != wanted) {
             m->role = wanted ? MEMBER_VOTER : MEMBER_STANDBY;
@@ -173,13 +174,13 @@ static void tell_all(struct world *w)
     }
 }
 
-static void set_duty(struct world *w, uint32_t node, enum duty duty)
+static void set_maintenance(struct world *w, uint32_t node, enum maintenance maintenance)
 {
-    world_note(w, "sim: node %u gets duty %d", node + 1, (int)duty);
+    world_note(w, "sim: node %u goes into maintenance %d", node + 1, (int)maintenance);
     for (uint32_t i = 0; i < w->shards_n; i++) {
         struct shard_member *m = &w->shards[i].members[node];
-        m->duty = duty;
-        m->rank = m->rank % 10 + 10 * (uint32_t)duty;
+        m->maintenance = maintenance;
+        m->rank = m->rank % 10 + 10 * (uint32_t)maintenance;
     }
 }
 
@@ -187,7 +188,7 @@ static unsigned wanted_voters(const struct world *w)
 {
     unsigned n = 0;
     for (uint32_t i = 0; i < w->nodes_n; i++) {
-        n += shard_wish(&w->shards[0].members[i]) == SEAT_VOTER;
+        n += shard_wish(&w->shards[0].members[i]) == MEMBERSHIP_VOTER;
     }
     return n;
 }
@@ -221,11 +222,12 @@ static void on_order(struct event *e)
     }
     for (uint64_t left = world_between(w, 1, (wanted_voters(w) - 1) / 2); left > 0; left--) {
         uint32_t node = (uint32_t)random_below(&w->random, w->nodes_n);
-        uint64_t duties = wanted_voters(w) > MEMBERSHIP_VOTERS_MIN ? DUTY_LEAVES : DUTY_DRAINED;
+        uint64_t highest =
+            wanted_voters(w) > MEMBERSHIP_VOTERS_MIN ? MAINTENANCE_LEAVES : MAINTENANCE_DRAINED;
         if (dies) {
             replace(w, &w->nodes[node]);
         } else {
-            set_duty(w, node, (enum duty)world_between(w, DUTY_FULL, duties));
+            set_maintenance(w, node, (enum maintenance)world_between(w, MAINTENANCE_NONE, highest));
         }
     }
     tell_all(w);
@@ -249,7 +251,7 @@ void members_init(struct world *w)
 void members_heal(struct world *w)
 {
     for (uint32_t i = 0; w->shards[0].changed && i < w->nodes_n; i++) {
-        set_duty(w, i, DUTY_FULL);
+        set_maintenance(w, i, MAINTENANCE_NONE);
         tell_all(w);
     }
 }

@@ -1,4 +1,4 @@
-/* Links between the nodes, and the connections of copies.
+/* Links between the nodes, and the connections of snapshots.
  *
  * A link carries frames in order within a channel and direction. Control and bulk frames overtake
  * each other. A link loses the frames in flight when it breaks, when it is cut in that direction,
@@ -15,19 +15,19 @@
 #define WATCH_US     100000
 #define NOTICE_US    400000
 
-struct sim_copy {
+struct sim_snapshot {
     struct list link;
     struct world *world;
-    struct copy_fetch *fetch;   /* NULL: hung up, or its node died */
-    struct copy_source *source; /* NULL: not yet, or its node died */
-    struct sim_node *to, *from; /* the fetching node, the source */
-    struct list waiting;        /* struct copy_frame: arrived while the fetch was busy */
+    struct snapshot_fetch *fetch;   /* NULL: hung up, or its node died */
+    struct snapshot_source *source; /* NULL: not yet, or its node died */
+    struct sim_node *to, *from;     /* the fetching node, the source */
+    struct list waiting;            /* struct snapshot_frame: arrived while the fetch was busy */
     bool ended, closed;
     uint64_t last_us;
     uint32_t pending; /* events that point here */
 };
 
-struct copy_frame {
+struct snapshot_frame {
     struct list link;
     struct block *frame;
 };
@@ -208,15 +208,15 @@ static bool host_send(void *arg, node_id to, enum channel channel, struct block 
     return network_send(arg, to, channel, frame);
 }
 
-/* ---- copies ---- */
+/* ---- snapshots ---- */
 
-static void copy_check_free(struct sim_copy *c)
+static void snapshot_check_free(struct sim_snapshot *c)
 {
     if (c->pending > 0 || c->fetch != NULL || c->source != NULL) {
         return;
     }
     for (struct list *n = list_pop(&c->waiting); n != NULL; n = list_pop(&c->waiting)) {
-        struct copy_frame *f = container_of(n, struct copy_frame, link);
+        struct snapshot_frame *f = container_of(n, struct snapshot_frame, link);
         block_unref(f->frame);
         free(f);
     }
@@ -224,8 +224,8 @@ static void copy_check_free(struct sim_copy *c)
     free(c);
 }
 
-static struct event *copy_event(struct sim_copy *c, struct sim_node *at, uint64_t delay_us,
-                                void (*run)(struct event *))
+static struct event *snapshot_event(struct sim_snapshot *c, struct sim_node *at, uint64_t delay_us,
+                                    void (*run)(struct event *))
 {
     struct event *e = world_event(c->world, delay_us, run);
     (void)at;
@@ -235,26 +235,26 @@ static struct event *copy_event(struct sim_copy *c, struct sim_node *at, uint64_
 }
 
 /* Ends it at both sides; each is told once. */
-static void copy_break(struct sim_copy *c, enum status why)
+static void snapshot_break(struct sim_snapshot *c, enum status why)
 {
     if (c->source != NULL) {
-        struct copy_source *source = c->source;
+        struct snapshot_source *source = c->source;
         c->source = NULL;
-        copy_source_set_user(source, NULL);
-        copy_source_free(source);
+        snapshot_source_set_user(source, NULL);
+        snapshot_source_free(source);
     }
     if (c->fetch != NULL) {
-        struct copy_fetch *fetch = c->fetch;
+        struct snapshot_fetch *fetch = c->fetch;
         c->fetch = NULL;
-        copy_fetch_set_user(fetch, NULL);
-        copy_fetch_closed(fetch, why);
+        snapshot_fetch_set_user(fetch, NULL);
+        snapshot_fetch_closed(fetch, why);
         node_turn(c->to);
     }
 }
 
 static void on_connect(struct event *e)
 {
-    struct sim_copy *c = e->p;
+    struct sim_snapshot *c = e->p;
     struct world *w = e->world;
     c->pending--;
     if (c->fetch != NULL) {
@@ -262,42 +262,42 @@ static void on_connect(struct event *e)
         enum status s = STATUS_UNREACHABLE;
         if (c->from->up && c->from->paused_until_us <= w->now_us && !w->cut[a][b] &&
             !w->cut[b][a]) {
-            struct block *request = copy_fetch_request(c->fetch);
+            struct block *request = snapshot_fetch_request(c->fetch);
             struct frame f;
             size_t size;
             must(frame_decode((struct bytes){request->data, request->size}, &f, &size) == OK);
             w->current = c->from;
-            s = copy_source_new(c->from->host, c->to->id, &f, &c->source);
+            s = snapshot_source_new(c->from->host, c->to->id, &f, &c->source);
             if (s == OK && c->source != NULL) {
-                copy_source_set_user(c->source, c);
+                snapshot_source_set_user(c->source, c);
             }
             block_unref(request);
             node_turn(c->from);
         }
         if (s != OK) {
-            copy_break(c, s);
+            snapshot_break(c, s);
         }
     }
-    copy_check_free(c);
+    snapshot_check_free(c);
 }
 
-static void copy_finish_if_ended(struct sim_copy *c)
+static void snapshot_finish_if_ended(struct sim_snapshot *c)
 {
     if (c->closed && list_empty(&c->waiting) && c->fetch != NULL) {
-        copy_break(c, STATUS_CLOSED);
+        snapshot_break(c, STATUS_CLOSED);
     }
 }
 
 /* Gives the fetch what has arrived, until it is busy. */
-static void copy_pump(struct sim_copy *c)
+static void snapshot_pump(struct sim_snapshot *c)
 {
     while (c->fetch != NULL && !list_empty(&c->waiting)) {
-        struct copy_frame *cf = container_of(c->waiting.next, struct copy_frame, link);
+        struct snapshot_frame *cf = container_of(c->waiting.next, struct snapshot_frame, link);
         struct frame f;
         size_t size;
         must(frame_decode((struct bytes){cf->frame->data, cf->frame->size}, &f, &size) == OK);
         c->pending++;
-        enum status s = copy_fetch_receive(c->fetch, &f);
+        enum status s = snapshot_fetch_receive(c->fetch, &f);
         c->pending--;
         node_turn(c->to);
         if (s == STATUS_BUSY) {
@@ -307,127 +307,127 @@ static void copy_pump(struct sim_copy *c)
         block_unref(cf->frame);
         free(cf);
         if (s != OK && c->fetch != NULL) {
-            world_note(c->world, "sim: copy refused by its receiver: %s", status_name(s));
-            copy_break(c, s);
+            world_note(c->world, "sim: snapshot refused by its receiver: %s", status_name(s));
+            snapshot_break(c, s);
         }
     }
-    copy_finish_if_ended(c);
+    snapshot_finish_if_ended(c);
 }
 
-static void on_copy_arrived(struct event *e)
+static void on_snapshot_arrived(struct event *e)
 {
-    struct sim_copy *c = e->p;
+    struct sim_snapshot *c = e->p;
     c->pending--;
     if (c->fetch != NULL && c->to->paused_until_us > e->world->now_us) {
-        struct event *later =
-            copy_event(c, c->to, c->to->paused_until_us - e->world->now_us, on_copy_arrived);
+        struct event *later = snapshot_event(c, c->to, c->to->paused_until_us - e->world->now_us,
+                                             on_snapshot_arrived);
         later->frame = e->frame != NULL ? block_ref(e->frame) : NULL;
         return;
     }
     if (c->fetch != NULL && e->frame == NULL) {
         c->closed = true;
-        copy_finish_if_ended(c);
+        snapshot_finish_if_ended(c);
     } else if (c->fetch != NULL) {
-        struct copy_frame *f = calloc(1, sizeof(*f));
+        struct snapshot_frame *f = calloc(1, sizeof(*f));
         must(f != NULL);
         f->frame = block_ref(e->frame);
         list_push_back(&c->waiting, &f->link);
-        copy_pump(c);
+        snapshot_pump(c);
     }
-    copy_check_free(c);
+    snapshot_check_free(c);
 }
 
-static void on_copy_written(struct event *e)
+static void on_snapshot_written(struct event *e)
 {
-    struct sim_copy *c = e->p;
+    struct sim_snapshot *c = e->p;
     c->pending--;
     if (c->source != NULL) {
         e->world->current = c->from;
-        copy_source_written(c->source);
+        snapshot_source_written(c->source);
         node_turn(c->from);
     }
-    copy_check_free(c);
+    snapshot_check_free(c);
 }
 
-/* copy_source_new may answer from inside: the source is not known to us yet then. */
-static struct sim_copy *copy_of(struct sim_node *n, struct copy_source *source)
+/* snapshot_source_new may answer from inside: the source is not known to us yet then. */
+static struct sim_snapshot *snapshot_of(struct sim_node *n, struct snapshot_source *source)
 {
-    struct sim_copy *c = copy_source_user(source);
+    struct sim_snapshot *c = snapshot_source_user(source);
     if (c != NULL) {
         return c;
     }
-    list_each(l, &n->world->copies)
+    list_each(l, &n->world->snapshots)
     {
-        c = container_of(l, struct sim_copy, link);
+        c = container_of(l, struct sim_snapshot, link);
         if (c->source == source) {
-            copy_source_set_user(source, c);
+            snapshot_source_set_user(source, c);
             return c;
         }
     }
     return NULL;
 }
 
-static enum status host_copy_dial(void *arg, struct copy_fetch *f)
+static enum status host_snapshot_dial(void *arg, struct snapshot_fetch *f)
 {
     struct sim_node *n = arg;
     struct world *w = n->world;
-    node_id from = copy_fetch_node(f);
+    node_id from = snapshot_fetch_node(f);
     if (n->dead || from == 0 || from > w->nodes_n || world_chance(w, 20000)) {
         return STATUS_UNREACHABLE;
     }
-    struct sim_copy *c = calloc(1, sizeof(*c));
+    struct sim_snapshot *c = calloc(1, sizeof(*c));
     must(c != NULL);
     c->world = w;
     c->fetch = f;
     c->to = n;
     c->from = &w->nodes[from - 1];
     list_init(&c->waiting);
-    list_push_back(&w->copies, &c->link);
-    copy_fetch_set_user(f, c);
-    copy_event(c, c->from, connection(w, node_index(n), from - 1)->latency_us * 3ull + 500,
-               on_connect);
+    list_push_back(&w->snapshots, &c->link);
+    snapshot_fetch_set_user(f, c);
+    snapshot_event(c, c->from, connection(w, node_index(n), from - 1)->latency_us * 3ull + 500,
+                   on_connect);
     return OK;
 }
 
-static void host_copy_hang_up(void *arg, struct copy_fetch *f)
+static void host_snapshot_hang_up(void *arg, struct snapshot_fetch *f)
 {
     (void)arg;
-    struct sim_copy *c = copy_fetch_user(f);
+    struct sim_snapshot *c = snapshot_fetch_user(f);
     if (c == NULL) {
         return;
     }
     c->fetch = NULL;
-    copy_fetch_set_user(f, NULL);
+    snapshot_fetch_set_user(f, NULL);
     if (c->source != NULL && c->from->up) {
-        struct copy_source *source = c->source;
+        struct snapshot_source *source = c->source;
         c->source = NULL;
-        copy_source_set_user(source, NULL);
-        copy_source_free(source);
+        snapshot_source_set_user(source, NULL);
+        snapshot_source_free(source);
     }
-    copy_check_free(c);
+    snapshot_check_free(c);
 }
 
 static void on_pump(struct event *e)
 {
-    struct sim_copy *c = e->p;
+    struct sim_snapshot *c = e->p;
     c->pending--;
-    copy_pump(c);
-    copy_check_free(c);
+    snapshot_pump(c);
+    snapshot_check_free(c);
 }
 
-static void host_copy_resume(void *arg, struct copy_fetch *f)
+static void host_snapshot_resume(void *arg, struct snapshot_fetch *f)
 {
     (void)arg;
-    struct sim_copy *c = copy_fetch_user(f);
+    struct sim_snapshot *c = snapshot_fetch_user(f);
     if (c != NULL) {
-        copy_event(c, c->to, 10, on_pump);
+        snapshot_event(c, c->to, 10, on_pump);
     }
 }
 
-static void host_copy_send(void *arg, struct copy_source *source, struct block *frame)
+static void host_snapshot_send(void *arg, struct snapshot_source *source, struct block *frame)
 {
     struct sim_node *n = arg;
-    struct sim_copy *c = copy_of(n, source);
+    struct sim_snapshot *c = snapshot_of(n, source);
     if (c == NULL || n->dead) {
         return;
     }
@@ -435,51 +435,51 @@ static void host_copy_send(void *arg, struct copy_source *source, struct block *
     uint64_t left = frame->size / 50 + world_between(w, 10, 200); /* 50 MB/s */
     left += frame->size * (uint64_t)w->slow[node_index(n)][node_index(c->to)] / 1000;
     uint64_t at = left + connection(w, node_index(n), node_index(c->to))->latency_us;
-    copy_event(c, n, left, on_copy_written);
-    struct event *e = copy_event(c, c->to, at, on_copy_arrived);
+    snapshot_event(c, n, left, on_snapshot_written);
+    struct event *e = snapshot_event(c, c->to, at, on_snapshot_arrived);
     e->frame = block_ref(frame);
     c->last_us = w->now_us + at;
 }
 
 static void on_source_freed(struct event *e)
 {
-    struct sim_copy *c = e->p;
+    struct sim_snapshot *c = e->p;
     c->pending--;
     if (c->source != NULL) {
-        struct copy_source *source = c->source;
+        struct snapshot_source *source = c->source;
         c->source = NULL;
-        copy_source_set_user(source, NULL);
-        copy_source_free(source);
+        snapshot_source_set_user(source, NULL);
+        snapshot_source_free(source);
         node_turn(c->from);
     }
-    copy_check_free(c);
+    snapshot_check_free(c);
 }
 
-static void host_copy_end(void *arg, struct copy_source *source)
+static void host_snapshot_end(void *arg, struct snapshot_source *source)
 {
     struct sim_node *n = arg;
-    struct sim_copy *c = copy_of(n, source);
+    struct sim_snapshot *c = snapshot_of(n, source);
     if (c == NULL || c->ended || n->dead) {
         return;
     }
     struct world *w = n->world;
     c->ended = true;
     uint64_t at = c->last_us > w->now_us ? c->last_us - w->now_us + 1 : 1000;
-    copy_event(c, n, 5, on_source_freed);
-    copy_event(c, c->to, at, on_copy_arrived); /* no frame: the end */
+    snapshot_event(c, n, 5, on_source_freed);
+    snapshot_event(c, c->to, at, on_snapshot_arrived); /* no frame: the end */
 }
 
-void network_break_copies(struct world *w)
+void network_break_snapshots(struct world *w)
 {
-    list_each_safe(l, &w->copies)
+    list_each_safe(l, &w->snapshots)
     {
-        struct sim_copy *c = container_of(l, struct sim_copy, link);
+        struct sim_snapshot *c = container_of(l, struct sim_snapshot, link);
         if (c->fetch != NULL && c->source != NULL && random_below(&w->random, 2) == 0) {
-            world_note(w, "sim: copy to n%u broken", c->to->id);
+            world_note(w, "sim: snapshot to n%u broken", c->to->id);
             c->pending++;
-            copy_break(c, STATUS_CLOSED);
+            snapshot_break(c, STATUS_CLOSED);
             c->pending--;
-            copy_check_free(c);
+            snapshot_check_free(c);
         }
     }
 }
@@ -494,24 +494,24 @@ void network_node_down(struct sim_node *n)
             network_take_down(w, node_index(n), i);
         }
     }
-    list_each_safe(l, &w->copies)
+    list_each_safe(l, &w->snapshots)
     {
-        struct sim_copy *c = container_of(l, struct sim_copy, link);
+        struct sim_snapshot *c = container_of(l, struct sim_snapshot, link);
         c->pending++;
         if (c->from == n) {
             if (c->source != NULL) { /* freed with its node, in order */
-                copy_source_set_user(c->source, NULL);
-                copy_source_free(c->source);
+                snapshot_source_set_user(c->source, NULL);
+                snapshot_source_free(c->source);
                 c->source = NULL;
             }
-            copy_break(c, STATUS_CLOSED);
+            snapshot_break(c, STATUS_CLOSED);
         } else if (c->to == n && c->fetch != NULL) {
-            copy_fetch_set_user(c->fetch, NULL);
+            snapshot_fetch_set_user(c->fetch, NULL);
             c->fetch = NULL;
-            copy_break(c, STATUS_CLOSED);
+            snapshot_break(c, STATUS_CLOSED);
         }
         c->pending--;
-        copy_check_free(c);
+        snapshot_check_free(c);
     }
 }
 
@@ -531,22 +531,22 @@ void network_heal(struct world *w)
 
 void network_deinit(struct world *w)
 {
-    list_each_safe(l, &w->copies)
+    list_each_safe(l, &w->snapshots)
     {
-        struct sim_copy *c = container_of(l, struct sim_copy, link);
+        struct sim_snapshot *c = container_of(l, struct sim_snapshot, link);
         c->pending = 0;
         c->fetch = NULL;
         c->source = NULL;
-        copy_check_free(c);
+        snapshot_check_free(c);
     }
 }
 
 void network_fill_options(struct host_options *o)
 {
     o->send = host_send;
-    o->copy_dial = host_copy_dial;
-    o->copy_hang_up = host_copy_hang_up;
-    o->copy_resume = host_copy_resume;
-    o->copy_send = host_copy_send;
-    o->copy_end = host_copy_end;
+    o->snapshot_dial = host_snapshot_dial;
+    o->snapshot_hang_up = host_snapshot_hang_up;
+    o->snapshot_resume = host_snapshot_resume;
+    o->snapshot_send = host_snapshot_send;
+    o->snapshot_end = host_snapshot_end;
 }

@@ -165,7 +165,7 @@ struct shard_options node_shard_options(const struct sim_node *n, uint32_t i)
                               .epoch = info->epoch,
                               .replica = info->members[node_index(n)].replica,
                               .members_n = info->members_n,
-                              .found = true,
+                              .may_bootstrap = true,
                               .joins = info->changed,
                               .cross_site = n->world->o.members,
                               .tick_command = n->world->tick_command};

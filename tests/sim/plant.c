@@ -1,6 +1,6 @@
 /* Plants faults, one at a time, to show that the simulator finds each of them. No fault needs a
  * line of product code. Each turns a sync site into a no-op, or uses a table (state machine, reads)
- * wrongly. (tests/unit/raft/test_guard.c tests the guards of the engine.) */
+ * wrongly. (tests/unit/raft/test_workaround.c tests the workarounds of the engine.) */
 #include <string.h>
 
 #include "tests/sim/world.h"

@@ -1,8 +1,8 @@
 /* A site is destroyed for good while another one is behind (--sites).
  *
  * Every world has two data sites and a witness. One site falls behind: it is cut off, or its links
- * or disks are slow, or its nodes were down and get a copy. At a moment by chance any site burns,
- * mostly the other data site: its nodes crash and never start again. Everything that was
+ * or disks are slow, or its nodes were down and get a snapshot. At a moment by chance any site
+ * burns, mostly the other data site: its nodes crash and never start again. Everything that was
  * acknowledged must then be served by those that are left. The other faults go on meanwhile, but
  * those that take a node's state: two losses at once are more than is promised.
  *
@@ -17,7 +17,7 @@
 
 static const enum sim_fault bearable[] = {
     FAULT_LOSS,  FAULT_DUPLICATE, FAULT_DELAY,    FAULT_KILL,
-    FAULT_POWER, FAULT_PAUSE,     FAULT_TRANSFER, FAULT_COPY_BREAKS,
+    FAULT_POWER, FAULT_PAUSE,     FAULT_TRANSFER, FAULT_SNAPSHOT_BREAKS,
 };
 
 static bool in_site(const struct sim_node *n, const char *site)
@@ -68,7 +68,7 @@ static void on_behind(struct event *e)
     }
 }
 
-/* It may come back, and get its copy when the other one burns. */
+/* It may come back, and get its snapshot when the other one burns. */
 static void on_reachable(struct event *e)
 {
     world_note(e->world, "sim: site %s is reachable", (const char *)e->p);

@@ -263,7 +263,7 @@ static void world_init(struct world *w, const struct world_options *o)
     must(w->trace != NULL);
     XXH3_64bits_reset(w->trace);
     random_init_seed(&w->random, o->seed);
-    list_init(&w->copies);
+    list_init(&w->snapshots);
     notes_n = 0;
     world_now = w;
     log_line_set_sink(on_log_line, w);

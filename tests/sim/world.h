@@ -4,7 +4,7 @@
  *   world.c    time, events, the trace
  *   node.c     a node: start, crash, what the host asks of it
  *   lanes.c    the executor: jobs take time
- *   network.c  links between nodes, connections of copies
+ *   network.c  links between nodes, connections of snapshots
  *   machine.c  the state machine, watched
  *   client.c   the workload and its ledger
  *   check.c    the invariants
@@ -42,13 +42,13 @@
 
 struct world;
 struct sim_node;
-struct sim_copy;
+struct sim_snapshot;
 
 /* Swarm: each seed has a random half of them. (The formatter finds no end with this list.) */
 /* clang-format off */
 #define SIM_FAULTS(X)                                                                   \
     X(LOSS) X(DUPLICATE) X(DELAY) X(ONE_WAY) X(PARTITION) X(KILL) X(POWER) X(POWER_ALL) \
-    X(MID_CALL) X(PAUSE) X(SLOW_DISK) X(FULL) X(SYNC_FAILS) X(TRANSFER) X(COPY_BREAKS)  \
+    X(MID_CALL) X(PAUSE) X(SLOW_DISK) X(FULL) X(SYNC_FAILS) X(TRANSFER) X(SNAPSHOT_BREAKS)  \
     X(CLEAN_STOP) X(CLOCK) X(LONG_DOWN) X(RECOVERY_CRASH) X(HANG)
 /* clang-format on */
 enum sim_fault {
@@ -225,7 +225,7 @@ struct world {
     bool cut[SIM_NODES_MAX][SIM_NODES_MAX];                          /* [from][to] */
     uint32_t slow[SIM_NODES_MAX]
                  [SIM_NODES_MAX]; /* the same; ns a byte; 0: as fast as the network is */
-    struct list copies;
+    struct list snapshots;
     bool faults[FAULT_COUNT];
     bool beliefs;
     struct random belief_random; /* of its own: without beliefs a seed's run is what it was */
@@ -291,8 +291,8 @@ void network_deinit(struct world *w);
 void network_take_down(struct world *w, uint32_t a, uint32_t b);
 /* Round trip of a node's slowest link. */
 uint64_t network_slowest_us(const struct sim_node *n);
-/* Drops some copies half-way. */
-void network_break_copies(struct world *w);
+/* Drops some snapshots half-way. */
+void network_break_snapshots(struct world *w);
 
 /* machine.c */
 enum status machine_init(struct sim_machine *m, struct sim_node *n,
@@ -335,7 +335,7 @@ void sites_heal(struct world *w);
 void members_init(struct world *w);
 void members_heal(struct world *w);
 bool members_planted(const struct world *w);
-bool members_settled(struct world *w); /* all replicas have the seats that the operator wants */
+bool members_settled(struct world *w); /* all replicas have the roles that the operator wants */
 void members_check_leader(struct sim_node *n, const struct shard *s);
 
 /* belief.c */

@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2034 # the tests use these variables
 # house.bash: shared code of the house tests. Each test runs as `NAME.sh [SOURCE [BUILD]]`. The
 # defaults are the tree that contains the test, and that tree's build/gcc. A test prints one line
 # per violation (`file:line: what and which rule`), then the number of files that it checked. It
@@ -8,7 +9,9 @@ RULE=$(basename "$0" .sh)
 HOUSE=$(cd "$(dirname "$0")" && pwd)
 SOURCE=${1:-$(cd "$HOUSE/../.." && pwd)}
 BUILD=${2:-$SOURCE/build/gcc}
-ROOMS='base|proto|storage|raft|node|ctl'
+PRODUCT='base proto storage raft node mailhost ctl'
+# The shell tests that wait to be ported.
+OLD_TESTS='^tests/(system|lib|real|bench)/(.*\.sh|[^.]*)$'
 cd "$SOURCE" || exit 2
 
 # Lists our own files below the given folders that match the given names:
@@ -22,7 +25,24 @@ source_files() {
     find "${folders[@]}" -type f \( "${names[@]:1}" \) | sort
 }
 
-# The violations come on standard input.
+# Lists all files of the project, also those that are not committed yet.
+our_files() {
+    if [[ -e .git ]]; then
+        git ls-files --cached --others --exclude-standard | grep -vxFf <(git ls-files --deleted)
+    else
+        find . -path ./build -prune -o -type f -printf '%P\n'
+    fi
+}
+
+# scripts WORD...: the files that have one of the words as extension or as interpreter.
+scripts() {
+    local IFS='|'
+    our_files | grep -E "\.($*)$"
+    our_files | grep -E '(^|/)(debian/[^/]*|[^./]*)$' | xargs -r awk -v line="^#!.*[/ ]($*)( |$)" \
+        '$0 ~ line { print FILENAME } { nextfile }'
+}
+
+# verdict CHECKED: the violations come on standard input. A test that has checked no file fails.
 verdict() {
     local found
     found=$(cat)
@@ -32,7 +52,7 @@ verdict() {
         exit 1
     fi
     echo "house $RULE: no violation in $1 files"
-    exit 0
+    exit $(($1 == 0))
 }
 
 # Source text without comments and the insides of strings, line numbers kept: `file:line:text`.

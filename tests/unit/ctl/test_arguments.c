@@ -1,6 +1,6 @@
 /* Tests the table of commands and its parser. Every command can be called, has help, and can be
  * refused. The parser accepts no abbreviation and guesses nothing. */
-#include "ctl/arguments.h"
+#include "ctl/cli/arguments.h"
 
 #include "ctl/help.h"
 #include "tests/lib/check.h"
@@ -68,7 +68,7 @@ static char *help_of(const struct command *c, const struct noun *noun)
     size_t size = 0;
     FILE *f = open_memstream(&text, &size);
     CHECK(f != NULL);
-    help_print(c, noun, f);
+    help_print(c, noun, a.options.all, f);
     fclose(f);
     return text;
 }
@@ -91,6 +91,7 @@ static bool has_exit_line(const char *text, const char *code)
 
 static void every_row_has_help_that_names_its_flags(void)
 {
+    CHECK_OK(parse("help all"));
     char *tool = help_of(NULL, NULL);
     no_line_is_wider_than(tool, 100);
     for (size_t i = 0; i < commands_n; i++) {
@@ -118,6 +119,23 @@ static void every_row_has_help_that_names_its_flags(void)
         CHECK(a.options.help && a.command == c);
     }
     free(tool);
+}
+
+static void the_short_help_shows_at_most_20_commands_and_all_of_them_exist(void)
+{
+    unsigned named = 0, shown = 0;
+    CHECK_OK(parse("--help"));
+    char *text = help_of(NULL, NULL);
+    no_line_is_wider_than(text, 100);
+    for (size_t i = 0; i < daily_n * GROUP_COMMANDS_MAX; i++) {
+        named += daily[i / GROUP_COMMANDS_MAX].words[i % GROUP_COMMANDS_MAX] != NULL;
+    }
+    for (size_t i = 0; i < commands_n; i++) {
+        shown += strstr(text, commands[i].summary) != NULL;
+    }
+    CHECK(shown == named && shown > 0 && shown <= 20);
+    CHECK(strstr(text, "clusterctl help all") != NULL);
+    free(text);
 }
 
 static void every_noun_with_verbs_has_a_row_and_its_help_lists_them(void)
@@ -228,14 +246,14 @@ static void a_slip_of_the_keyboard_gets_a_suggestion(void)
     CHECK_STR_EQ(problem.text, "unknown verb \"dict frobnicate\"; dict has: get, set, unset, inc");
     CHECK_EQ(parse("status --outptu json"), STATUS_INVALID);
     CHECK_STR_EQ(problem.text, "unknown flag --outptu, did you mean --output?");
-    CHECK_EQ(parse("switchover mail-1 --tu bj1"), STATUS_INVALID);
+    CHECK_EQ(parse("shard lead mail-1 --tu bj1"), STATUS_INVALID);
     CHECK_STR_EQ(problem.text, "unknown flag --tu, did you mean --to?");
     CHECK_EQ(parse("status --frobnicate=7"), STATUS_INVALID);
-    CHECK_STR_EQ(problem.text, "unknown flag --frobnicate; clusterctl --help lists them");
+    CHECK_STR_EQ(problem.text, "unknown flag --frobnicate; clusterctl help COMMAND lists them");
     CHECK_EQ(parse("status -x"), STATUS_INVALID);
-    CHECK_STR_EQ(problem.text, "unknown flag -x; clusterctl --help lists them");
+    CHECK_STR_EQ(problem.text, "unknown flag -x; clusterctl help COMMAND lists them");
     CHECK_EQ(parse("frobnicate"), STATUS_INVALID);
-    CHECK_STR_EQ(problem.text, "unknown command \"frobnicate\"; clusterctl --help lists them");
+    CHECK_STR_EQ(problem.text, "unknown command \"frobnicate\"; clusterctl help all lists them");
 }
 
 static void long_flags_are_never_abbreviated(void)
@@ -272,13 +290,13 @@ static void flags_may_stand_anywhere_and_take_their_value_in_two_ways(void)
 
 static void danger_wants_one_of_plan_apply_and_confirm_and_a_reason(void)
 {
-    CHECK_OK(parse("switchover s --to n"));
-    CHECK_OK(parse("switchover s --to n --plan"));
-    CHECK_OK(parse("switchover s --apply 7c1e --reason x"));
-    CHECK_EQ(parse("switchover s --apply 7c1e"), STATUS_INVALID);
-    CHECK_EQ(parse("switchover s --confirm s"), STATUS_INVALID);
-    CHECK_EQ(parse("switchover s --apply 7c1e --confirm s --reason x"), STATUS_INVALID);
-    CHECK_EQ(parse("switchover s --plan --apply 7c1e --reason x"), STATUS_INVALID);
+    CHECK_OK(parse("shard lead s --to n"));
+    CHECK_OK(parse("shard lead s --to n --plan"));
+    CHECK_OK(parse("shard lead s --apply 7c1e --reason x"));
+    CHECK_EQ(parse("shard lead s --apply 7c1e"), STATUS_INVALID);
+    CHECK_EQ(parse("shard lead s --confirm s"), STATUS_INVALID);
+    CHECK_EQ(parse("shard lead s --apply 7c1e --confirm s --reason x"), STATUS_INVALID);
+    CHECK_EQ(parse("shard lead s --plan --apply 7c1e --reason x"), STATUS_INVALID);
     CHECK_EQ(parse("status --plan"), STATUS_INVALID);
 }
 
@@ -336,6 +354,7 @@ CHECK_MAIN
     RUN(a_line_that_cannot_be_parsed_is_refused_in_the_form_that_it_asks_for);
     RUN(every_row_is_called_by_its_words_with_as_many_arguments_as_it_says);
     RUN(every_row_has_help_that_names_its_flags);
+    RUN(the_short_help_shows_at_most_20_commands_and_all_of_them_exist);
     RUN(every_noun_with_verbs_has_a_row_and_its_help_lists_them);
     RUN(every_example_is_a_line_that_its_row_takes);
     RUN(no_two_rows_have_the_same_name);

@@ -1,9 +1,9 @@
 /* Tests what clusterctl reports from a status view: which nodes are up, which one leads, and which
  * message appears. It never shows an old value in place of an unknown one. */
-#include "ctl/cluster_view.h"
+#include "ctl/model/cluster_view.h"
 
-#include "ctl/lag_eta.h"
-#include "ctl/status.h"
+#include "ctl/model/lag_eta.h"
+#include "ctl/cluster/status.h"
 #include "tests/lib/check.h"
 
 /* Five nodes, one shard: bj1 bj2 sh1 sh2 wit1, as the leader bj1 sees them. */
@@ -13,8 +13,10 @@ static const char *const sites[] = {"beijing", "beijing", "shanghai", "shanghai"
 static struct {
     Mq__StatusView view;
     Mq__NodeView nodes[5], *node_list[5];
-    Mq__ShardView shard, own[5], *shard_list[1], *own_list[5][1];
-    Mq__ReplicaView replicas[5], own_replicas[5], *replica_list[5], *own_replica_list[5][1];
+    Mq__ShardView shard, *shard_list[1];
+    Mq__ReplicaView replicas[5], *replica_list[5];
+    Mq__Verdict verdict;
+    Mq__Finding mail;
     char *preference[2];
     uint8_t id[16];
 } w;
@@ -29,6 +31,10 @@ static void world(void)
     memset(&w, 0, sizeof(w));
     mq__status_view__init(&w.view);
     mq__shard_view__init(&w.shard);
+    mq__verdict__init(&w.verdict);
+    mq__finding__init(&w.mail);
+    w.verdict.mail = &w.mail;
+    w.view.verdict = &w.verdict;
     w.view.cluster_id = (ProtobufCBinaryData){16, w.id};
     w.view.cluster_name = text("demo");
     w.view.node = text("bj1");
@@ -45,8 +51,6 @@ static void world(void)
     for (uint32_t i = 0; i < 5; i++) {
         mq__node_view__init(&w.nodes[i]);
         mq__replica_view__init(&w.replicas[i]);
-        mq__replica_view__init(&w.own_replicas[i]);
-        mq__shard_view__init(&w.own[i]);
         w.nodes[i].node = i + 1;
         w.nodes[i].name = text(names[i]);
         w.nodes[i].site = text(sites[i]);
@@ -54,20 +58,13 @@ static void world(void)
         w.nodes[i].up = w.nodes[i].known = true;
         w.nodes[i].version = text("0.1.0");
         w.node_list[i] = &w.nodes[i];
-        w.replicas[i].node = w.own_replicas[i].node = i + 1;
-        w.replicas[i].voter = w.own_replicas[i].voter = true;
-        w.replicas[i].known = w.own_replicas[i].known = true;
+        w.replicas[i].node = i + 1;
+        w.replicas[i].voter = true;
+        w.replicas[i].known = true;
         w.replicas[i].lag_known = i != 0;
         w.replica_list[i] = &w.replicas[i];
-        w.own_replicas[i].state = SHARD_RUNNING;
-        w.own_replicas[i].applied_index = 100 + i;
-        w.own_replica_list[i][0] = &w.own_replicas[i];
-        w.own[i] = w.shard;
-        w.own[i].n_replicas = 1;
-        w.own[i].replicas = w.own_replica_list[i];
-        w.own_list[i][0] = &w.own[i];
-        w.nodes[i].n_shards = 1;
-        w.nodes[i].shards = w.own_list[i];
+        w.replicas[i].state = SHARD_RUNNING;
+        w.replicas[i].applied_index = 100 + i;
     }
     w.shard.n_replicas = 5;
     w.shard.replicas = w.replica_list;
@@ -97,7 +94,7 @@ static void read_view(void)
 static enum severity judged(struct screen *s)
 {
     screen_init(s, "status");
-    return status_judge(v, 1000, s);
+    return status_findings(v, s);
 }
 
 static const char *message_field(const struct screen *s, size_t i, const char *field)
@@ -118,7 +115,6 @@ static void a_whole_cluster_is_read(void)
 static void the_verdict_of_the_node_is_what_is_said(void)
 {
     struct screen s;
-    Mq__Verdict verdict = MQ__VERDICT__INIT;
     Mq__Finding finding = MQ__FINDING__INIT, *findings[1] = {&finding};
     world();
     finding.id = text("SITE_DOWN");
@@ -128,10 +124,9 @@ static void the_verdict_of_the_node_is_what_is_said(void)
     finding.next = text("bring it back");
     finding.avoid = text("empty it");
     finding.since_ms = 1764000000000;
-    verdict.severity = SEVERITY_ORANGE;
-    verdict.n_findings = 1;
-    verdict.findings = findings;
-    w.view.verdict = &verdict;
+    w.verdict.severity = SEVERITY_ORANGE;
+    w.verdict.n_findings = 1;
+    w.verdict.findings = findings;
     read_view();
     CHECK_EQ(judged(&s), SEVERITY_ORANGE);
     CHECK_EQ(json_array_size(s.messages), 1);
@@ -141,7 +136,7 @@ static void the_verdict_of_the_node_is_what_is_said(void)
     CHECK_STR_EQ(message_field(&s, 0, "do_not"), "empty it");
     CHECK_STR_EQ(message_field(&s, 0, "since"), "2025-11-24T16:00:00.000Z");
     screen_deinit(&s);
-    verdict.severity = 77; /* of a later version: never less than it is */
+    w.verdict.severity = 77; /* of a later version: never less than it is */
     CHECK_EQ(judged(&s), SEVERITY_RED);
     screen_deinit(&s);
     CHECK_EQ(status_exit_code(v, SEVERITY_OK), EXIT_HEALTHY);
@@ -151,14 +146,14 @@ static void the_verdict_of_the_node_is_what_is_said(void)
     CHECK_EQ(status_exit_code(v, SEVERITY_RED), EXIT_CRITICAL);
 }
 
-static void a_node_without_a_verdict_is_never_ok(void)
+static void a_view_without_a_verdict_is_refused(void)
 {
-    struct screen s;
     world();
     read_view();
-    CHECK_EQ(judged(&s), SEVERITY_YELLOW);
-    CHECK_STR_EQ(message_field(&s, 0, "id"), "NO_VERDICT");
-    screen_deinit(&s);
+    w.verdict.mail = NULL;
+    CHECK_EQ(cluster_view_read(&w.view, v), STATUS_MALFORMED);
+    w.view.verdict = NULL;
+    CHECK_EQ(cluster_view_read(&w.view, v), STATUS_MALFORMED);
 }
 
 static void a_leader_that_others_speak_of_is_one(void)
@@ -174,10 +169,10 @@ static void a_leader_that_others_speak_of_is_one(void)
     CHECK_EQ(v->shards[0].leader, 2);
 }
 
-static void a_copy_that_may_not_vote_does_not_count(void)
+static void a_replica_that_may_not_vote_does_not_count(void)
 {
     world();
-    w.own_replicas[1].state = SHARD_AMNESIA;
+    w.replicas[1].state = SHARD_AMNESIA;
     read_view();
     CHECK_EQ(v->shards[0].voters_up, 4);
 }
@@ -188,7 +183,7 @@ static void nothing_old_is_shown_of_a_node_that_is_not_heard(void)
     down(1);
     w.nodes[1].version = text("0.0.9");
     w.nodes[1].disk_total_bytes = 100;
-    w.own_replicas[1].applied_index = 7;
+    w.replicas[1].applied_index = 7;
     read_view();
     CHECK(!v->nodes[1].up);
     CHECK_STR_EQ(v->nodes[1].version, "");
@@ -214,9 +209,7 @@ static void without_quorum_nobody_leads_and_the_exit_code_says_so(void)
 static void a_local_view_is_not_one_without_a_quorum(void)
 {
     struct screen s;
-    Mq__Verdict verdict = MQ__VERDICT__INIT;
     world();
-    w.view.verdict = &verdict;
     w.view.quorum = false;
     w.view.local_majority = true;
     read_view();
@@ -224,15 +217,15 @@ static void a_local_view_is_not_one_without_a_quorum(void)
     CHECK_EQ(judged(&s), SEVERITY_OK);
     CHECK_EQ(status_exit_code(v, SEVERITY_OK), EXIT_HEALTHY);
     CHECK_EQ(status_exit_code(v, SEVERITY_RED), EXIT_CRITICAL);
-    status_source(v, &(struct call_answer){.node = "bj1"}, &s, true);
+    screen_deinit(&s);
+    s = *status_screen(&(struct ctl){.view = v, .arguments.options.local = true}, "status");
     CHECK(!s.quorum);
     CHECK_STR_EQ(s.summary, "");
     screen_deinit(&s);
     w.view.local_majority = false;
     read_view();
     CHECK_EQ(status_exit_code(v, SEVERITY_RED), EXIT_NO_QUORUM);
-    screen_init(&s, "status");
-    status_source(v, &(struct call_answer){.node = "bj1"}, &s, true);
+    s = *status_screen(&(struct ctl){.view = v, .arguments.options.local = true}, "status");
     CHECK(strstr(s.summary, "NO QUORUM VIEW") != NULL);
     screen_deinit(&s);
 }
@@ -245,7 +238,7 @@ static const char *eta_said(void)
     return said;
 }
 
-static void a_copy_that_is_down_is_worse_off_than_any_that_is_behind(void)
+static void a_replica_that_is_down_is_worse_off_than_any_that_is_behind(void)
 {
     world();
     CHECK_STR_EQ(eta_said(), "?");
@@ -269,17 +262,6 @@ static void a_copy_that_is_down_is_worse_off_than_any_that_is_behind(void)
     CHECK_STR_EQ(lag_course(v, cluster_view_replica(&v->shards[0], 1)), "");
 }
 
-static void the_newest_term_says_who_leads(void)
-{
-    world();
-    w.own[2].term = 5;
-    w.own[2].leader = 3;
-    w.own[2].leader_known = true;
-    read_view();
-    CHECK_EQ(v->shards[0].leader, 2);
-    CHECK_EQ(v->shards[0].term, 5);
-}
-
 static void voters_that_nobody_hears_are_voters(void)
 {
     world();
@@ -287,7 +269,6 @@ static void voters_that_nobody_hears_are_voters(void)
     w.nodes[4].role = ROLE_STANDBY;
     for (unsigned i = 1; i < 5; i++) {
         down(i);
-        w.nodes[i].n_shards = 0;
         w.replicas[i].lag_known = false;
     }
     read_view();
@@ -306,14 +287,13 @@ CHECK_MAIN
 {
     RUN(a_whole_cluster_is_read);
     RUN(the_verdict_of_the_node_is_what_is_said);
-    RUN(a_node_without_a_verdict_is_never_ok);
+    RUN(a_view_without_a_verdict_is_refused);
     RUN(a_leader_that_others_speak_of_is_one);
-    RUN(a_copy_that_may_not_vote_does_not_count);
+    RUN(a_replica_that_may_not_vote_does_not_count);
     RUN(nothing_old_is_shown_of_a_node_that_is_not_heard);
     RUN(without_quorum_nobody_leads_and_the_exit_code_says_so);
     RUN(a_local_view_is_not_one_without_a_quorum);
-    RUN(a_copy_that_is_down_is_worse_off_than_any_that_is_behind);
-    RUN(the_newest_term_says_who_leads);
+    RUN(a_replica_that_is_down_is_worse_off_than_any_that_is_behind);
     RUN(voters_that_nobody_hears_are_voters);
     RUN(a_view_over_its_maxima_is_refused);
     cluster_view_free(v);

@@ -1,8 +1,8 @@
 /* Completion: every row can be reached word by word, and every value is offered where the table
  * says there is one. */
-#include "ctl/complete.h"
+#include "ctl/cli/complete.h"
 
-#include "ctl/arguments.h"
+#include "ctl/cli/arguments.h"
 #include "tests/lib/check.h"
 
 static char *said;
@@ -80,8 +80,8 @@ static void every_row_offers_its_own_flags_and_the_global_ones(void)
 
 static void names_of_the_cluster_are_offered_where_the_table_says_so(void)
 {
-    CHECK_STR_EQ(completed("switchover "), "mail-beijing\tlive\n");
-    CHECK_STR_EQ(completed("switchover mail-beijing --to b"), "bj1\tlive\n");
+    CHECK_STR_EQ(completed("shard lead "), "mail-beijing\tlive\n");
+    CHECK_STR_EQ(completed("shard lead mail-beijing --to b"), "bj1\tlive\n");
     CHECK_STR_EQ(completed("status --node "), "bj1\tlive\n");
     CHECK_STR_EQ(completed("status --node=b"), "--node=bj1\tlive\n");
     CHECK_STR_EQ(completed("user assign anna m"), "mail-beijing\tlive\n");

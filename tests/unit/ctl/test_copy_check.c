@@ -1,11 +1,10 @@
 /* Two mail stores side by side: what would be lost is named, and nothing else. */
-#include "ctl/copy_check.h"
+#include "ctl/model/copy_check.h"
 
 #include "tests/lib/check.h"
 
 #define GB (1ull << 30)
 
-static struct feed_view feeds[2];
 static struct copy_store beijing, shanghai;
 
 static void two_equal_stores(void)
@@ -17,13 +16,11 @@ static void two_equal_stores(void)
         .free_bytes = 100 * GB,
         .separator = '/',
     };
-    for (unsigned i = 0; i < 2; i++) {
-        feeds[i] = (struct feed_view){.users = 2, .facts = facts};
-        store_facts_add_user(&feeds[i].facts, "anna");
-        store_facts_add_user(&feeds[i].facts, "bo");
-    }
-    beijing = (struct copy_store){"beijing", &feeds[0], 1, 10 * GB, 0, ""};
-    shanghai = (struct copy_store){"shanghai", &feeds[1], 1, 10 * GB, 0, ""};
+    static const Mq__FeedStatus feed = {.users = 2};
+    beijing = (struct copy_store){"beijing", &feed, 1, 10 * GB, 0, "", facts};
+    store_facts_add_user(&beijing.facts, "anna");
+    store_facts_add_user(&beijing.facts, "bo");
+    shanghai = (struct copy_store){"shanghai", &feed, 1, 10 * GB, 0, "", beijing.facts};
 }
 
 /* "users sieve ": what the findings are about, in their order */
@@ -47,15 +44,15 @@ static void equal_stores_can_be_copies_of_each_other(void)
 {
     two_equal_stores();
     CHECK_STR_EQ(findings(), "");
-    feeds[1].facts.version = 204;
+    shanghai.facts.version = 204;
     CHECK_STR_EQ(findings(), "");
 }
 
 static void what_only_the_home_uses_would_be_lost(void)
 {
     two_equal_stores();
-    feeds[0].facts.traits |= STORE_ACL | STORE_METADATA | STORE_CRYPT | STORE_PUBLIC;
-    feeds[1].facts.traits &= ~(uint32_t)STORE_SIEVE;
+    beijing.facts.traits |= STORE_ACL | STORE_METADATA | STORE_CRYPT | STORE_PUBLIC;
+    shanghai.facts.traits &= ~(uint32_t)STORE_SIEVE;
     CHECK_STR_EQ(findings(), "public sieve acl metadata mail_crypt ");
     beijing.homes = 0; /* nobody would miss it */
     CHECK_STR_EQ(findings(), "");
@@ -64,17 +61,17 @@ static void what_only_the_home_uses_would_be_lost(void)
 static void a_key_that_needs_a_password_is_named_whatever_the_copy_has(void)
 {
     two_equal_stores();
-    feeds[0].facts.traits |= STORE_CRYPT | STORE_CRYPT_PASSWORD;
-    feeds[1].facts.traits |= STORE_CRYPT;
+    beijing.facts.traits |= STORE_CRYPT | STORE_CRYPT_PASSWORD;
+    shanghai.facts.traits |= STORE_CRYPT;
     CHECK_STR_EQ(findings(), "mail_crypt ");
 }
 
 static void a_copy_needs_room_for_what_exists_once(void)
 {
     two_equal_stores();
-    feeds[1].facts.free_bytes = 10 * GB + 1;
+    shanghai.facts.free_bytes = 10 * GB + 1;
     CHECK_STR_EQ(findings(), "");
-    feeds[1].facts.free_bytes = 10 * GB;
+    shanghai.facts.free_bytes = 10 * GB;
     CHECK_STR_EQ(findings(), "space ");
 }
 
@@ -82,21 +79,21 @@ static void a_smaller_quota_is_named_and_a_larger_one_is_not(void)
 {
     two_equal_stores();
     shanghai.homes = 0;
-    feeds[1].facts.quota_bytes = GB + 1;
+    shanghai.facts.quota_bytes = GB + 1;
     CHECK_STR_EQ(findings(), "");
-    feeds[1].facts.quota_bytes = 0;
+    shanghai.facts.quota_bytes = 0;
     CHECK_STR_EQ(findings(), "");
-    feeds[1].facts.quota_bytes = GB - 1;
+    shanghai.facts.quota_bytes = GB - 1;
     CHECK_STR_EQ(findings(), "quota ");
-    feeds[0].facts.quota_bytes = 0;
+    beijing.facts.quota_bytes = 0;
     CHECK_STR_EQ(findings(), "quota ");
 }
 
 static void folders_need_the_same_prefix_and_separator(void)
 {
     two_equal_stores();
-    feeds[0].facts.separator = '.';
-    snprintf(feeds[0].facts.prefix, STORE_PREFIX_SIZE, "INBOX.");
+    beijing.facts.separator = '.';
+    snprintf(beijing.facts.prefix, STORE_PREFIX_SIZE, "INBOX.");
     CHECK_STR_EQ(findings(), "prefix separator ");
 }
 
@@ -104,29 +101,29 @@ static void folders_that_dovecot_leaves_out_are_named(void)
 {
     two_equal_stores();
     shanghai.homes = 0;
-    feeds[0].facts.traits |= STORE_APART | STORE_DOVEADM_PORT;
-    feeds[1].facts.traits |= STORE_APART | STORE_INBOX_APART;
+    beijing.facts.traits |= STORE_APART | STORE_DOVEADM_PORT;
+    shanghai.facts.traits |= STORE_APART | STORE_INBOX_APART;
     CHECK_STR_EQ(findings(), "location doveadm_port namespace ");
 }
 
 static void a_format_without_dots_changes_names_of_folders(void)
 {
     two_equal_stores();
-    feeds[1].facts.traits |= STORE_DOTLESS;
+    shanghai.facts.traits |= STORE_DOTLESS;
     CHECK_STR_EQ(findings(), "dots ");
     shanghai.homes = 0;
-    feeds[1].facts.traits = feeds[0].facts.traits;
-    feeds[0].facts.traits |= STORE_DOTLESS;
+    shanghai.facts.traits = beijing.facts.traits;
+    beijing.facts.traits |= STORE_DOTLESS;
     CHECK_STR_EQ(findings(), "");
 }
 
 static void a_user_whom_one_store_does_not_know_is_found(void)
 {
     two_equal_stores();
-    store_facts_add_user(&feeds[0].facts, "li");
-    CHECK(store_facts_lacks(&feeds[0].facts, &feeds[1].facts, "li"));
-    CHECK(!store_facts_lacks(&feeds[1].facts, &feeds[0].facts, "li"));
-    CHECK(!store_facts_lacks(&feeds[0].facts, &feeds[1].facts, "anna"));
+    store_facts_add_user(&beijing.facts, "li");
+    CHECK(store_facts_lacks(&beijing.facts, &shanghai.facts, "li"));
+    CHECK(!store_facts_lacks(&shanghai.facts, &beijing.facts, "li"));
+    CHECK(!store_facts_lacks(&beijing.facts, &shanghai.facts, "anna"));
     CHECK_STR_EQ(findings(), "users "); /* li has no mail yet */
     beijing.unknown = 1;
     CHECK_STR_EQ(findings(), "users ");
@@ -135,14 +132,14 @@ static void a_user_whom_one_store_does_not_know_is_found(void)
 static void other_versions_of_dovecot_are_named(void)
 {
     two_equal_stores();
-    feeds[0].facts.version = 202;
+    beijing.facts.version = 202;
     CHECK_STR_EQ(findings(), "version ");
 }
 
 static void a_store_of_which_nothing_is_known_is_no_good_copy(void)
 {
     two_equal_stores();
-    feeds[0].facts.version = 0;
+    beijing.facts.version = 0;
     CHECK_STR_EQ(findings(), "dovecot ");
     shanghai.feed = NULL;
     CHECK_STR_EQ(findings(), "dovecot dovecot ");
@@ -154,10 +151,10 @@ static void facts_travel_whole_or_not_at_all(void)
     Mq__StoreFacts m;
     char prefix[STORE_PREFIX_SIZE + 1] = "INBOX/";
     two_equal_stores();
-    snprintf(feeds[0].facts.prefix, STORE_PREFIX_SIZE, "INBOX/");
-    store_facts_encode(&feeds[0].facts, &m);
+    snprintf(beijing.facts.prefix, STORE_PREFIX_SIZE, "INBOX/");
+    store_facts_encode(&beijing.facts, &m);
     CHECK(store_facts_decode(&m, &back));
-    CHECK_MEM_EQ(&back, &feeds[0].facts, sizeof(back));
+    CHECK_MEM_EQ(&back, &beijing.facts, sizeof(back));
     m.n_users--;
     CHECK(!store_facts_decode(&m, &back));
     m.n_users++;

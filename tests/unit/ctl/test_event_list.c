@@ -1,7 +1,7 @@
 /* Events of several nodes: one order, each once; moments as people write them. */
-#include "ctl/event_list.h"
+#include "ctl/model/event_list.h"
 
-#include "ctl/moment.h"
+#include "ctl/cli/moment.h"
 #include "tests/lib/check.h"
 
 static void add(struct event_list *l, const char *node, uint64_t unix_ms, uint64_t sequence,

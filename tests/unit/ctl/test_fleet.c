@@ -1,5 +1,5 @@
 /* What nodes that do not answer mean for the exit code, and what is yellow already. */
-#include "ctl/fleet.h"
+#include "ctl/client/fleet.h"
 
 #include "tests/lib/check.h"
 

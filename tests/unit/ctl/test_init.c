@@ -3,7 +3,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ctl/ctl.h"
+#include "ctl/client/ctl.h"
+#include "ctl/program.h"
 #include "proto/tls.h"
 #include "tests/lib/check.h"
 #include "tests/lib/remove_tree.h"
@@ -64,7 +65,7 @@ static void init_makes_what_each_node_needs_and_no_more(void)
     char ca[300], certificate[300], key[300];
     struct stat st;
     CHECK_EQ(run("clusterctl init --from %/t.ini --out %/c"), EXIT_HEALTHY);
-    CHECK(strstr(said, "founded demo (") != NULL);
+    CHECK(strstr(said, "made the files of demo (") != NULL);
     for (size_t i = 0; i < 3; i++) {
         struct tls_context *c;
         struct error e = {0};
@@ -80,7 +81,7 @@ static void init_makes_what_each_node_needs_and_no_more(void)
     }
     CHECK(file_has("c/bj1/mailquorumd.conf", "name = bj1\n"));
     CHECK(file_has("c/bj1/mailquorumd.conf", "listen = 127.0.0.1:11\n"));
-    CHECK(file_has("c/bj1/mailquorumd.conf", "/c/bj1/founding.pb\n"));
+    CHECK(file_has("c/bj1/mailquorumd.conf", "/c/bj1/bootstrap.pb\n"));
     CHECK(file_has("c/operator/clusterctl.conf", "node = wit1@127.0.0.1:13\n"));
     CHECK(file_has("c/mail-beijing/mailfeed.conf",
                    "[feed]\nnodes = bj1@127.0.0.1:11\nnodes = sh1@127.0.0.1:12\n\n[tls]"));

@@ -1,5 +1,5 @@
 /* What a pager gets: a row for each exit code, and one line whatever the text. */
-#include "ctl/nagios.h"
+#include "ctl/output/nagios.h"
 
 #include <stdlib.h>
 

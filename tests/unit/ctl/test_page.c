@@ -1,7 +1,8 @@
 /* Tests commands whose answer comes in pages, as whole programs against a scripted cluster. The
  * pages add up to the whole answer, and a limit ends the reading. An answer that announces more
  * without saying where is an error, not the end. (test_queue_read.c covers queues.) */
-#include "ctl/page.h"
+#include "ctl/client/page.h"
+#include "ctl/program.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -144,9 +145,9 @@ static void take(struct call_answer *a, const ProtobufCMessage *m)
 
 static void answer_query(const Mq__Query *q, struct call_answer *a)
 {
-    Mq__Founding founding = MQ__FOUNDING__INIT;
-    Mq__FoundingNode node = MQ__FOUNDING_NODE__INIT, *nodes = &node;
-    Mq__FoundingShard shard = MQ__FOUNDING_SHARD__INIT, *shards = &shard;
+    Mq__Layout layout = MQ__LAYOUT__INIT;
+    Mq__LayoutNode node = MQ__LAYOUT_NODE__INIT, *nodes = &node;
+    Mq__LayoutShard shard = MQ__LAYOUT_SHARD__INIT, *shards = &shard;
     memset(&answer, 0, sizeof(answer));
     mq__query_result__init(&answer.result);
     if (q->body_case == paged) {
@@ -154,14 +155,14 @@ static void answer_query(const Mq__Query *q, struct call_answer *a)
         positions[asked] = position_of(q);
         put_page();
         asked++;
-    } else if (q->body_case == MQ__QUERY__BODY_FOUNDING) {
+    } else if (q->body_case == MQ__QUERY__BODY_LAYOUT) {
         node.node = shard.shard = 1;
         node.name = shard.name = (char *)"one";
         node.site = (char *)"east";
-        founding.n_nodes = founding.n_shards = 1;
-        founding.nodes = &nodes;
-        founding.shards = &shards;
-        answer.result.founding = &founding;
+        layout.n_nodes = layout.n_shards = 1;
+        layout.nodes = &nodes;
+        layout.shards = &shards;
+        answer.result.layout = &layout;
     } else if (q->body_case == MQ__QUERY__BODY_MAILBOX) {
         snprintf(answer.names[0], sizeof(answer.names[0]), "INBOX");
         put_mailbox(0, 1);
@@ -186,7 +187,7 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
     return OK;
 }
 
-/* ---- the rest of ctl/caller.h, so that the real one is left out ---- */
+/* ---- the rest of ctl/client/caller.h, so that the real one is left out ---- */
 
 enum status caller_open(const struct ctl_config *config, const struct options *options, FILE *log,
                         struct caller **out_c, struct error *e)

@@ -1,6 +1,6 @@
 /* Tests reading queues and items in pages. The pages add up to the whole list. An answer that makes
  * no progress is an error, not the end. */
-#include "ctl/queue_read.h"
+#include "ctl/mail/queue_read.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -54,10 +54,12 @@ static void put_queue(Mq__QueryResult *r, const char *user)
     r->queues[r->n_queues++] = q;
 }
 
+static struct ctl ctl;
+
 enum status ctl_query(struct ctl *c, const char *user, uint32_t shard, Mq__Query *query,
-                      struct call_answer *a, Mq__QueryResult **out_result, enum exit_code *out_code)
+                      Mq__QueryResult **out_result)
 {
-    (void)c, (void)user, (void)shard, (void)a, (void)out_code;
+    (void)c, (void)user, (void)shard;
     bool items = query->body_case == MQ__QUERY__BODY_QUEUE_ITEMS;
     const struct page *p = &pages[asked];
     Mq__QueryResult *r = malloc(sizeof(*r));
@@ -82,12 +84,12 @@ enum status ctl_query(struct ctl *c, const char *user, uint32_t shard, Mq__Query
     return OK;
 }
 
-enum exit_code ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
+enum status ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
 {
     (void)c, (void)format;
     CHECK_EQ(s, STATUS_INTERNAL);
     refused++;
-    return EXIT_BUG;
+    return s;
 }
 
 static void script(unsigned n, const struct page *p)
@@ -105,11 +107,9 @@ static void take_item(void *arg, const Mq__QueueRow *row)
     strncat(seen, row->item->id, sizeof(seen) - strlen(seen) - 1);
 }
 
-static enum status take_queue(void *arg, const Mq__Queue *q, struct call_answer *a,
-                              enum exit_code *out_code)
+static enum status take_queue(void *arg, const Mq__Queue *q)
 {
     const char *stop = arg;
-    (void)a, (void)out_code;
     strncat(seen, queue_host(q->user), sizeof(seen) - strlen(seen) - 1);
     return stop != NULL && strcmp(stop, q->user) == 0 ? STATUS_CLOSED : OK;
 }
@@ -117,19 +117,15 @@ static enum status take_queue(void *arg, const Mq__Queue *q, struct call_answer 
 static enum status items(uint64_t rows_max)
 {
     Mq__QueryQueueItems body = MQ__QUERY_QUEUE_ITEMS__INIT;
-    struct call_answer a = {0};
-    enum exit_code code = EXIT_HEALTHY;
-    enum status s = queue_items_read(NULL, 1, &body, rows_max, &a, take_item, NULL, &code);
+    enum status s = queue_items_read(&ctl, 1, &body, rows_max, take_item, NULL);
     CHECK_EQ(body.after.len, 0);
-    CHECK_EQ(code, s == OK ? EXIT_HEALTHY : EXIT_BUG);
+    CHECK_EQ(refused, s == OK ? 0 : 1);
     return s;
 }
 
 static enum status queues(char *stop)
 {
-    struct call_answer a = {0};
-    enum exit_code code = EXIT_HEALTHY;
-    return queues_read(NULL, 1, &a, take_queue, stop, &code);
+    return queues_read(&ctl, 1, take_queue, stop);
 }
 
 static void pages_of_items_make_up_the_whole(void)

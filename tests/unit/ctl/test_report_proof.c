@@ -1,5 +1,5 @@
 /* "Nothing would be lost" is proved, or it is said what is missing for that. */
-#include "ctl/report_proof.h"
+#include "ctl/model/report_proof.h"
 
 #include <string.h>
 
@@ -40,7 +40,7 @@ static void each_thing_that_is_not_known_is_a_gap(void)
     CHECK_EQ(WITH(stores_without_site, 1), PROOF_STORE_WITHOUT_SITE);
     CHECK_EQ(WITH(diverged, 1), PROOF_DIVERGED);
     CHECK_EQ(WITH(feeds_unheard, 1), PROOF_FEED_UNHEARD);
-    CHECK_EQ(WITH(feeds_troubled, 1), PROOF_FEED_TROUBLE);
+    CHECK_EQ(WITH(feeds_with_problems, 1), PROOF_FEED_PROBLEM);
     CHECK_EQ(WITH(window_ms, PROOF_WINDOW_MS_MAX + 1), PROOF_WINDOW); /* silent for weeks */
 }
 
@@ -59,29 +59,29 @@ static void each_gap_has_a_name_of_its_own(void)
 static bool leaves_out(uint32_t kind, bool more)
 {
     Mq__FeedStatus s = MQ__FEED_STATUS__INIT;
-    Mq__FeedTrouble t = MQ__FEED_TROUBLE__INIT, *list[] = {&t};
+    Mq__FeedProblem t = MQ__FEED_PROBLEM__INIT, *list[] = {&t};
     t.kind = kind;
-    s.troubles = list;
-    s.n_troubles = kind != 0 ? 1 : 0;
-    s.more_troubles = more;
+    s.problems = list;
+    s.n_problems = kind != 0 ? 1 : 0;
+    s.more_problems = more;
     return proof_feed_leaves_out(&s);
 }
 
 static void a_feed_that_leaves_users_or_queues_out_says_so(void)
 {
     CHECK(!leaves_out(0, false));
-    CHECK(!leaves_out(TROUBLE_USER, false)); /* it holds the position back */
-    CHECK(leaves_out(TROUBLE_UNASSIGNED, false));
-    CHECK(leaves_out(TROUBLE_USERS_MAX, false));
-    CHECK(leaves_out(TROUBLE_USER_NAME, false));
-    CHECK(leaves_out(TROUBLE_USER_UNKNOWN, false));
-    CHECK(leaves_out(TROUBLE_NAMESPACE, false));
-    CHECK(leaves_out(TROUBLE_SAME_GUID, false));
-    CHECK(leaves_out(TROUBLE_QUEUE_UNASSIGNED, false));
-    CHECK(leaves_out(TROUBLE_QUEUE_POSTFIX, false));
-    CHECK(leaves_out(TROUBLE_QUEUE_FULL, false));
-    CHECK(leaves_out(TROUBLE_USER, true));
-    CHECK(leaves_out(TROUBLE_KINDS, false)); /* a newer feed's, not known here */
+    CHECK(!leaves_out(PROBLEM_USER, false)); /* it holds the position back */
+    CHECK(leaves_out(PROBLEM_UNASSIGNED, false));
+    CHECK(leaves_out(PROBLEM_USERS_MAX, false));
+    CHECK(leaves_out(PROBLEM_USER_NAME, false));
+    CHECK(leaves_out(PROBLEM_USER_UNKNOWN, false));
+    CHECK(leaves_out(PROBLEM_NAMESPACE, false));
+    CHECK(leaves_out(PROBLEM_SAME_GUID, false));
+    CHECK(leaves_out(PROBLEM_QUEUE_UNASSIGNED, false));
+    CHECK(leaves_out(PROBLEM_QUEUE_POSTFIX, false));
+    CHECK(leaves_out(PROBLEM_QUEUE_FULL, false));
+    CHECK(leaves_out(PROBLEM_USER, true));
+    CHECK(leaves_out(PROBLEM_KINDS, false)); /* a newer feed's, not known here */
 }
 
 CHECK_MAIN

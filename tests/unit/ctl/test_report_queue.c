@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ctl/queue_read.h"
-#include "ctl/report.h"
+#include "ctl/mail/queue_read.h"
+#include "ctl/mail/report.h"
 #include "tests/lib/check.h"
 
 #define NOW_MS    10000000u
@@ -17,7 +17,7 @@ static Mq__QueueRow items[ITEMS_MAX];
 static unsigned items_n;
 
 static struct screen screen;
-static Mq__FoundingShard shard;
+static Mq__LayoutShard shard;
 static char shard_name[] = "mail-beijing", instance[] = "postfix";
 static struct report r;
 
@@ -35,9 +35,9 @@ static Mq__QueryResult *copy_of(const Mq__QueryResult *from)
 }
 
 enum status ctl_query(struct ctl *c, const char *user, uint32_t shard_number, Mq__Query *query,
-                      struct call_answer *a, Mq__QueryResult **out_result, enum exit_code *out_code)
+                      Mq__QueryResult **out_result)
 {
-    (void)c, (void)user, (void)shard_number, (void)a, (void)out_code;
+    (void)c, (void)user, (void)shard_number;
     Mq__QueryResult result = MQ__QUERY_RESULT__INIT;
     Mq__Queue *queue_list[QUEUES];
     Mq__QueueRow *item_list[ITEMS_MAX];
@@ -59,19 +59,18 @@ enum status ctl_query(struct ctl *c, const char *user, uint32_t shard_number, Mq
 }
 
 enum status ctl_admin(struct ctl *c, uint32_t shard_number, Mq__Admin *admin, unsigned flags,
-                      struct call_answer *a, Mq__AdminResult **out_result, enum exit_code *out_code)
+                      Mq__AdminResult **out_result)
 {
-    (void)c, (void)shard_number, (void)admin, (void)flags, (void)a, (void)out_result;
-    (void)out_code;
+    (void)c, (void)shard_number, (void)admin, (void)flags, (void)out_result;
     CHECK(false);
     return STATUS_INTERNAL;
 }
 
-enum exit_code ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
+enum status ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
 {
     (void)c, (void)s, (void)format;
     CHECK(false);
-    return EXIT_BUG;
+    return s;
 }
 
 bool report_room(struct report *report)
@@ -119,7 +118,7 @@ static void begin(void)
 {
     queues_n = items_n = 0;
     memset(&r, 0, sizeof(r));
-    mq__founding_shard__init(&shard);
+    mq__layout_shard__init(&shard);
     shard.shard = 1;
     shard.name = shard_name;
     screen_init(&screen, "test");
@@ -135,9 +134,7 @@ static void begin(void)
 /* borrowed until end() */
 static json_t *report(void)
 {
-    struct call_answer a = {0};
-    enum exit_code code = EXIT_HEALTHY;
-    CHECK_OK(report_queues(&r, &a, &code));
+    CHECK_OK(report_queues(&r));
     report_queues_show(&r);
     return json_object_get(screen.data, "queue");
 }

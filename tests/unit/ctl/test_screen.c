@@ -1,9 +1,10 @@
 /* Tests screens. Columns line up in any writing system, names cannot move the cursor, and the
  * envelope always has every field. */
-#include "ctl/screen.h"
+#include "ctl/output/screen.h"
 
-#include "ctl/ctl.h"
-#include "ctl/nagios.h"
+#include "ctl/client/ctl.h"
+#include "ctl/output/nagios.h"
+#include "ctl/output/paragraph.h"
 #include "tests/lib/evil_names.h"
 
 static char *printed(struct screen *s, int output)
@@ -22,12 +23,10 @@ static void columns_line_up_in_chinese_too(void)
 {
     struct screen s;
     screen_init(&s, "x");
-    screen_column(&s, "NAME");
-    screen_column(&s, "N");
-    screen_cell(&s, "收件箱");
-    screen_cell(&s, "1");
-    screen_cell(&s, "INBOX");
-    screen_cell(&s, "22");
+    screen_column(&s, "NAME", "name", AS_IS);
+    screen_column(&s, "N", "n", AS_IS);
+    screen_row(&s, json_pack("{s:s, s:i}", "name", "收件箱", "n", 1));
+    screen_row(&s, json_pack("{s:s, s:i}", "name", "INBOX", "n", 22));
     char *text = printed(&s, 0);
     CHECK_STR_EQ(text, "NAME   N\n收件箱 1\nINBOX  22\n");
     CHECK_EQ(text_width("收件箱"), 6);
@@ -35,12 +34,40 @@ static void columns_line_up_in_chinese_too(void)
     screen_deinit(&s);
 }
 
+static void a_fact_is_written_once_for_table_csv_and_json_and_unknown_is_not_0(void)
+{
+    static const struct column columns[] = {{"SIZE", "size", AS_SIZE},
+                                            {"LAG", "lag", AS_SPAN},
+                                            {"TO", "to", OR_DASH},
+                                            {"LIST", "list", AS_IS},
+                                            {0}};
+    struct screen s;
+    screen_init(&s, "x");
+    screen_table(&s, "rows", columns);
+    screen_row(&s, json_pack("{s:i, s:f, s:s, s:[s, s]}", "size", 2048, "lag", 0.25, "to", "b",
+                             "list", "x", "y"));
+    screen_row(&s, json_pack("{s:n, s:n, s:n, s:n}", "size", "lag", "to", "list"));
+    screen_row(&s, json_pack("{s:i, s:n, s:s, s:[]}", "size", 0, "lag", "to", "long", "list"));
+    screen_cell(&s, "LAG", "DOWN %d", 7);
+    screen_cell(&s, "TO", "c");
+    char *table = printed(&s, OUTPUT_TABLE), *csv = printed(&s, OUTPUT_CSV);
+    char *json = printed(&s, OUTPUT_NDJSON);
+    CHECK(strstr(table, "\n?    ?      -  ?\n0B   DOWN 7 c  -\n") != NULL);
+    CHECK_STR_EQ(csv, "SIZE,LAG,TO,LIST\r\n2.0K,0.25s,b,x y\r\n?,?,-,?\r\n0B,DOWN 7,c,-\r\n");
+    CHECK(strstr(json, "{\"size\":null,\"lag\":null,\"to\":null,\"list\":null}") != NULL);
+    CHECK(strstr(json, "\"rows\":[{\"size\":2048,\"lag\":0.25,") != NULL);
+    free(table);
+    free(csv);
+    free(json);
+    screen_deinit(&s);
+}
+
 static void a_name_cannot_move_the_cursor(void)
 {
     struct screen s;
     screen_init(&s, "x");
-    screen_column(&s, "NAME");
-    screen_cell(&s, "a\033[2Jb\nc\td");
+    screen_column(&s, "NAME", "name", AS_IS);
+    screen_row(&s, json_pack("{s:s}", "name", "a\033[2Jb\nc\td"));
     screen_line(&s, "%s", "x\033]0;y\007");
     char *text = printed(&s, 0);
     CHECK_STR_EQ(text, "x?]0;y?\nNAME\na?[2Jb?c?d\n");
@@ -63,7 +90,8 @@ static void nor_can_a_summary_or_what_a_node_says_when_it_refuses(void)
     screen_deinit(&s);
     c.err = open_memstream(&said, &size);
     CHECK(c.err != NULL);
-    (void)ctl_fail(&c, &e);
+    c.error = e;
+    (void)ctl_report(&c, e.status);
     fclose(c.err);
     CHECK(strstr(said, "n1: a?[2Jb?c") != NULL);
     free(said);
@@ -130,9 +158,9 @@ static void usage_is_said_as_json_where_json_is_wanted(void)
     c.out = open_memstream(&out, &size);
     c.err = open_memstream(&err, &err_size);
     CHECK(c.out != NULL && c.err != NULL);
-    CHECK_EQ(ctl_usage(&c, "no flag --%s", "nodd"), EXIT_USAGE);
+    CHECK_EQ(ctl_report(&c, ctl_usage(&c, "no flag --%s", "nodd")), EXIT_USAGE);
     c.arguments.options.output = OUTPUT_TABLE;
-    CHECK_EQ(ctl_usage(&c, "no flag --%s", "nodd"), EXIT_USAGE);
+    CHECK_EQ(ctl_report(&c, ctl_usage(&c, "no flag --%s", "nodd")), EXIT_USAGE);
     fclose(c.out);
     fclose(c.err);
     json_t *j = json_loads(out, 0, NULL);
@@ -197,16 +225,15 @@ static void fill(struct screen *s)
     screen_line(s, "  %s", words);
     screen_note(s, "%s", words);
     screen_message(s, "NODE_DOWN", SEVERITY_YELLOW, "bj1", words, words);
-    screen_column(s, "NAME");
-    screen_column(s, "TEXT");
-    screen_column_wide(s, "MORE");
+    screen_column(s, "NAME", "name", AS_IS);
+    screen_column(s, "TEXT", NULL, AS_IS);
+    screen_column(s, "MORE", "more", WIDE_ONLY);
     for (unsigned i = 0; i < 3; i++) {
-        screen_cell(s, "n%u", i);
-        screen_cell(s, "%s",
+        screen_row(s, json_pack("{s:i, s:s}", "name", (int)i, "more", "more of it"));
+        screen_cell(s, "TEXT", "%s",
                     i == 1 ? "收件箱收件箱收件箱收件箱收件箱收件箱收件箱收件箱收件箱收件箱收件箱收"
                              "件箱收件箱收件箱收件箱收件箱收件箱"
                            : words);
-        screen_cell(s, "more of it");
     }
 }
 
@@ -226,31 +253,13 @@ static void nothing_is_wider_than_100_columns_but_with_wide(void)
     screen_deinit(&s);
 }
 
-static void a_narrower_terminal_gets_narrower_lines(void)
-{
-    struct screen s;
-    fill(&s);
-    s.width = 60;
-    char *text = printed(&s, OUTPUT_TABLE);
-    CHECK(widest(text) <= 60 && strstr(text, "~\n") != NULL);
-    free(text);
-    s.width = 300; /* a wider one has room for all */
-    text = printed(&s, OUTPUT_TABLE);
-    CHECK(widest(text) > 100 && strchr(text, '~') == NULL);
-    free(text);
-    screen_deinit(&s);
-}
-
 static void check_at_40_columns(const char *line, const char *expected)
 {
-    struct screen s;
-    screen_init(&s, "x");
-    s.width = 40;
-    screen_line(&s, "%s", line);
-    char *text = printed(&s, 0);
+    char text[400] = "";
+    FILE *out = fmemopen(text, sizeof(text), "w");
+    paragraph_print_within(line, 0, 2, 40, out);
+    fclose(out);
     CHECK_STR_EQ(text, expected);
-    free(text);
-    screen_deinit(&s);
 }
 
 static void a_command_in_a_text_can_be_pasted(void)
@@ -323,8 +332,10 @@ static void show(const char *name)
         struct screen s;
         screen_init(&s, "x");
         snprintf(s.summary, sizeof(s.summary), "%s", name);
-        screen_column(&s, name);
-        screen_cell(&s, "%s", name);
+        screen_column(&s, name, "name", AS_IS);
+        screen_column(&s, "OWN", NULL, AS_IS);
+        screen_row(&s, json_pack("{s:o}", "name", json_text(name)));
+        screen_cell(&s, "OWN", "%s", name);
         screen_line(&s, "%s", name);
         screen_note(&s, "%s", name);
         screen_message(&s, "X", SEVERITY_RED, name, name, name);
@@ -356,11 +367,11 @@ static void evil_names_are_harmless_in_every_format(void)
 CHECK_MAIN
 {
     RUN(columns_line_up_in_chinese_too);
+    RUN(a_fact_is_written_once_for_table_csv_and_json_and_unknown_is_not_0);
     RUN(a_name_cannot_move_the_cursor);
     RUN(nor_can_a_summary_or_what_a_node_says_when_it_refuses);
     RUN(every_field_of_the_envelope_is_there_and_unknown_is_null);
     RUN(nothing_is_wider_than_100_columns_but_with_wide);
-    RUN(a_narrower_terminal_gets_narrower_lines);
     RUN(a_command_in_a_text_can_be_pasted);
     RUN(a_summary_that_fits_is_one_line);
     RUN(an_answer_for_a_script_is_never_broken);

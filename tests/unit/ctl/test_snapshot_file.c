@@ -1,7 +1,7 @@
 /* Tests the file of `snapshot save`. The reader returns the data that was written, and detects any
  * changed, missing or added byte. The writer overwrites nothing and leaves no unfinished file
  * behind. */
-#include "ctl/snapshot_file.h"
+#include "ctl/setup/snapshot_file.h"
 
 #include <signal.h>
 #include <string.h>
@@ -36,7 +36,7 @@ static void end(void)
 
 static struct snapshot_writer *open_writer(void)
 {
-    Mq__SnapshotHead head = MQ__SNAPSHOT_HEAD__INIT;
+    Mq__SnapshotFileHead head = MQ__SNAPSHOT_FILE_HEAD__INIT;
     struct snapshot_writer *w = NULL;
     struct error e = {0};
     char name[] = "mail-demo";
@@ -50,7 +50,7 @@ static struct snapshot_writer *open_writer(void)
 
 static void begin_shard(struct snapshot_writer *w, uint32_t shard, uint64_t size)
 {
-    Mq__SnapshotShard m = MQ__SNAPSHOT_SHARD__INIT;
+    Mq__SnapshotFileShard m = MQ__SNAPSHOT_FILE_SHARD__INIT;
     struct error e = {0};
     char name[] = "mail", node[] = "bj1";
     m.shard = shard;
@@ -92,7 +92,7 @@ static void write_two(void)
 static uint32_t shards[8], shards_n;
 static uint64_t bytes_n;
 
-static enum status on_shard(void *arg, const Mq__SnapshotShard *m)
+static enum status on_shard(void *arg, const Mq__SnapshotFileShard *m)
 {
     (void)arg;
     CHECK_EQ(m->index, 100 + m->shard);
@@ -117,7 +117,7 @@ static void what_was_written_is_read_back(void)
     uint8_t sum[32];
     begin();
     write_two();
-    CHECK_OK(snapshot_read(path, &v, sum, &e));
+    CHECK_OK(snapshot_file_read(path, &v, sum, &e));
     CHECK_EQ(shards_n, 2);
     CHECK_EQ(shards[0], 0);
     CHECK_EQ(shards[1], 2);
@@ -130,7 +130,7 @@ static void what_is_there_is_whole(void)
     static const struct snapshot_visitor nobody;
     struct error e = {0};
     uint8_t sum[32];
-    CHECK_OK(snapshot_read(path, &nobody, sum, &e));
+    CHECK_OK(snapshot_file_read(path, &nobody, sum, &e));
 }
 
 static long read_file(uint8_t *to, size_t most)
@@ -149,7 +149,7 @@ static enum status read_with(const uint8_t *data, long size)
     uint8_t sum[32];
     FILE *f = fopen(path, "w");
     CHECK(f != NULL && fwrite(data, 1, (size_t)size, f) == (size_t)size && fclose(f) == 0);
-    enum status s = snapshot_read(path, &nobody, sum, &e);
+    enum status s = snapshot_file_read(path, &nobody, sum, &e);
     CHECK_EQ(s == OK, e.text[0] == '\0');
     return s;
 }
@@ -181,7 +181,7 @@ static void any_byte_changed_cut_off_or_added_is_found(void)
 
 static void nothing_is_overwritten_and_nothing_unfinished_stays(void)
 {
-    Mq__SnapshotHead head = MQ__SNAPSHOT_HEAD__INIT;
+    Mq__SnapshotFileHead head = MQ__SNAPSHOT_FILE_HEAD__INIT;
     struct snapshot_writer *second = NULL;
     struct error e = {0};
     char name[] = "mail-demo";
@@ -203,7 +203,7 @@ static void nothing_is_overwritten_and_nothing_unfinished_stays(void)
 
 static enum status open_again(struct snapshot_writer **out_w, struct error *e)
 {
-    Mq__SnapshotHead head = MQ__SNAPSHOT_HEAD__INIT;
+    Mq__SnapshotFileHead head = MQ__SNAPSHOT_FILE_HEAD__INIT;
     char name[] = "mail-demo";
     head.version = SNAPSHOT_VERSION;
     head.cluster_id = (ProtobufCBinaryData){sizeof(id), id};
@@ -309,7 +309,7 @@ static void pages_out_of_order_are_refused(void)
 /* As a node may describe one: the file stays as it was, so that another node's copy can follow. */
 static void a_shard_that_could_not_be_read_back_is_not_written(void)
 {
-    Mq__SnapshotShard good = MQ__SNAPSHOT_SHARD__INIT, bad[5];
+    Mq__SnapshotFileShard good = MQ__SNAPSHOT_FILE_SHARD__INIT, bad[5];
     struct error e = {0};
     good.index = 100;
     good.size = PAGE;

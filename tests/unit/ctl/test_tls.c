@@ -1,6 +1,6 @@
-/* Tests proto/tls.c with certificates from ctl/cert.c: who gets in, who is refused, and with which
- * message. Also tests bytes in pieces of any size, and the client engine over TLS. The file is here
- * because a unit test of proto/ cannot make certificates. */
+/* Tests proto/tls.c with certificates from ctl/client/cert.c: who gets in, who is refused, and with
+ * which message. Also tests bytes in pieces of any size, and the client engine over TLS. The file
+ * is here because a unit test of proto/ cannot make certificates. */
 #include "proto/tls.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ctl/cert.h"
+#include "ctl/client/cert.h"
 #include "proto/client.h"
 #include "proto/frame.h"
 #include "proto/revoked.h"
@@ -59,7 +59,7 @@ static struct tls_context *context_of(const char *ca, const char *trust, struct 
 
 static const char *const client_alpns[] = {ALPN_CLIENT, NULL};
 static const char *const server_alpns[] = {ALPN_PEER, ALPN_CLIENT, NULL};
-static const char *const copy_alpns[] = {ALPN_COPY, NULL};
+static const char *const copy_alpns[] = {ALPN_SNAPSHOT, NULL};
 
 struct link {
     struct tls *client, *server;

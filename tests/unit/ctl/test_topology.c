@@ -1,8 +1,8 @@
 /* Tests topology.ini, through inih: refusals and their reasons, defaults, warnings, and the
- * founding record that is made from the file. */
-#include "ctl/topology.h"
+ * layout record that is made from the file. */
+#include "ctl/setup/topology.h"
 
-#include "ctl/topology_founding.h"
+#include "ctl/setup/topology_layout.h"
 #include "proto/command.pb-c.h"
 #include "tests/lib/check.h"
 
@@ -153,7 +153,7 @@ static void slips_are_named_with_line_and_suggestion(void)
     refused(text, "t.ini:4: the line is longer than");
 }
 
-static void the_founding_record_holds_it_all_with_numbers_never_used_twice(void)
+static void the_layout_record_holds_it_all_with_numbers_never_used_twice(void)
 {
     CHECK_OK(parse(HEAD FIVE SHARD "[shard mail-2]\nmembers = bj1 sh1 wit1\n"));
     struct random random;
@@ -162,13 +162,13 @@ static void the_founding_record_holds_it_all_with_numbers_never_used_twice(void)
     uint64_t seen[64];
     size_t seen_n = 0;
     random_init_seed(&random, check_seed());
-    CHECK_OK(topology_founding(t, &random, 1234567, 99, &b, &cluster));
-    Mq__Founding *f = mq__founding__unpack(NULL, b.size, b.data);
+    CHECK_OK(topology_layout(t, &random, 1234567, 99, &b, &cluster));
+    Mq__Layout *f = mq__layout__unpack(NULL, b.size, b.data);
     CHECK(f != NULL);
     CHECK_EQ(f->cluster_id.len, 16);
     CHECK_MEM_EQ(f->cluster_id.data, cluster.bytes, 16);
-    CHECK_EQ(f->founding_id.len, 16);
-    CHECK(memcmp(f->founding_id.data, f->cluster_id.data, 16) != 0);
+    CHECK_EQ(f->bootstrap_id.len, 16);
+    CHECK(memcmp(f->bootstrap_id.data, f->cluster_id.data, 16) != 0);
     CHECK_STR_EQ(f->cluster_name, "demo");
     CHECK_EQ(f->created_ms, 1234567);
     CHECK_EQ(f->n_nodes, 5);
@@ -177,7 +177,7 @@ static void the_founding_record_holds_it_all_with_numbers_never_used_twice(void)
     CHECK_STR_EQ(f->nodes[2]->address, "127.0.0.1:1003");
     CHECK_EQ(f->n_shards, 3);
     for (size_t i = 0; i < 3; i++) {
-        const Mq__FoundingShard *s = f->shards[i];
+        const Mq__LayoutShard *s = f->shards[i];
         CHECK_EQ(s->shard, i);
         CHECK_EQ(s->epoch_number, 1);
         seen[seen_n++] = s->epoch_id;
@@ -195,7 +195,7 @@ static void the_founding_record_holds_it_all_with_numbers_never_used_twice(void)
     }
     CHECK_STR_EQ(f->shards[1]->preference[0], "beijing");
     CHECK(f->shards[1]->shared_dict);
-    mq__founding__free_unpacked(f, NULL);
+    mq__layout__free_unpacked(f, NULL);
     buffer_deinit(&b);
 }
 
@@ -237,6 +237,6 @@ CHECK_MAIN
     RUN(slips_are_named_with_line_and_suggestion);
     RUN(a_site_has_one_mail_host_unless_they_are_named);
     RUN(several_hosts_of_a_site_say_which_store_they_serve);
-    RUN(the_founding_record_holds_it_all_with_numbers_never_used_twice);
+    RUN(the_layout_record_holds_it_all_with_numbers_never_used_twice);
     topology_free(t);
 }

@@ -48,7 +48,7 @@ static void send_request(struct session *s, Mq__RequestHeader *h, struct bytes p
 
 static shard_id mail_shard(void)
 {
-    const Mq__Founding *m = shards_founding(&stand.node.shards);
+    const Mq__Layout *m = shards_layout(&stand.node.shards);
     for (size_t i = 0; i < m->n_shards; i++) {
         if (strcmp(m->shards[i]->name, "m1") == 0) {
             return m->shards[i]->shard;
@@ -85,7 +85,7 @@ static void begin_to_lead(shard_id shard)
                               .members = {{.replica = 101, .node = 1}},
                               .members_n = 1,
                               .machine = {&no_state, NULL},
-                              .found = true};
+                              .may_bootstrap = true};
     CHECK_OK(replica_new(&ro, &ns->replica));
     CHECK_OK(host_add_shard(stand.node.self.host, &o, &e));
     ns->shard = host_find_shard(stand.node.self.host, shard);

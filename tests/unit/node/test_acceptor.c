@@ -1,5 +1,5 @@
 /* A crowd at the door leaves the loop its time. */
-#include "node/net/acceptor.h"
+#include "proto/net/acceptor.h"
 
 #include <dlfcn.h>
 #include <errno.h>

@@ -46,14 +46,14 @@ static void a_line_names_the_request_and_its_object_but_no_value(void)
 
 static void a_flood_has_a_few_lines_and_the_next_one_has_the_count(void)
 {
-    struct audit_share s = {0};
+    struct audit_allowance s = {0};
     unsigned omitted = 1;
     for (unsigned i = 0; i < 1000; i++) {
-        CHECK_EQ(audit_share_take(&s, 50000, 5, &omitted), i < 5);
+        CHECK_EQ(audit_allowance_take(&s, 50000, 5, &omitted), i < 5);
     }
     CHECK_EQ(omitted, 0);
-    CHECK(!audit_share_take(&s, 50000 + AUDIT_WINDOW_MS - 1, 5, &omitted));
-    CHECK(audit_share_take(&s, 50000 + AUDIT_WINDOW_MS, 5, &omitted));
+    CHECK(!audit_allowance_take(&s, 50000 + AUDIT_WINDOW_MS - 1, 5, &omitted));
+    CHECK(audit_allowance_take(&s, 50000 + AUDIT_WINDOW_MS, 5, &omitted));
     CHECK_EQ(omitted, 996);
 }
 

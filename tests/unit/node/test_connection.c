@@ -1,9 +1,9 @@
 /* Deadlines of a connection, over a pair of sockets, with time that the test moves. */
-#include "node/net/connection.h"
+#include "proto/net/connection.h"
 
 #include <sys/socket.h>
 
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "tests/lib/check.h"
 
 static struct loop loop;

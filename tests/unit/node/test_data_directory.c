@@ -18,7 +18,7 @@ static struct data_directory_options options(void)
     struct data_directory_options o = {
         .path = path, .disk = &disk_posix, .random = &rng, .node = 1, .name = "one"};
     memset(&o.cluster, 1, sizeof(o.cluster));
-    memset(&o.founding, 2, sizeof(o.founding));
+    memset(&o.bootstrap_id, 2, sizeof(o.bootstrap_id));
     return o;
 }
 
@@ -63,7 +63,7 @@ static void I2_every_start_is_a_new_life(void)
     data_directory_close(&d);
 }
 
-static void I1_founded_born_and_acquainted_are_kept(void)
+static void I1_bootstrapped_born_and_acquainted_are_kept(void)
 {
     struct data_directory d;
     const char *id;
@@ -71,10 +71,10 @@ static void I1_founded_born_and_acquainted_are_kept(void)
     fresh();
     struct data_directory_options o = options();
     CHECK_EQ(open_it(&d, &o, &id), OK);
-    CHECK(!d.founded);
+    CHECK(!d.bootstrapped);
     d.saved = on_saved;
     d.saved_arg = &saved;
-    d.founded = true;
+    d.bootstrapped = true;
     d.born[3] = true;
     d.acquainted[2] = true;
     data_directory_save(&d, &executor.executor);
@@ -83,7 +83,7 @@ static void I1_founded_born_and_acquainted_are_kept(void)
     CHECK_EQ(saved, OK);
     data_directory_close(&d);
     CHECK_EQ(open_it(&d, &o, &id), OK);
-    CHECK(d.founded && d.born[3] && !d.born[2] && d.acquainted[2] && !d.acquainted[3]);
+    CHECK(d.bootstrapped && d.born[3] && !d.born[2] && d.acquainted[2] && !d.acquainted[3]);
     data_directory_close(&d);
 }
 
@@ -95,7 +95,7 @@ static void refused(const struct data_directory_options *o, const char *wanted)
     CHECK(strcmp(id, wanted) == 0);
 }
 
-static void I4_another_node_cluster_or_founding_is_refused(void)
+static void I4_another_node_cluster_or_bootstrap_is_refused(void)
 {
     struct data_directory d;
     const char *id;
@@ -112,8 +112,8 @@ static void I4_another_node_cluster_or_founding_is_refused(void)
     o.cluster.bytes[0]++;
     refused(&o, "MQ-DATA-CLUSTER");
     o = options();
-    o.founding.bytes[0]++;
-    refused(&o, "MQ-DATA-FOUNDING");
+    o.bootstrap_id.bytes[0]++;
+    refused(&o, "MQ-DATA-BOOTSTRAP");
     o = options();
     CHECK_EQ(open_it(&d, &o, &id), OK);
     data_directory_close(&d);
@@ -144,7 +144,7 @@ static void copy_file(const char *name, const char *to)
     free(data);
 }
 
-static void I4_a_plain_copy_is_refused(void)
+static void I4_a_plain_clone_is_refused(void)
 {
     struct data_directory d;
     const char *id;
@@ -159,12 +159,12 @@ static void I4_a_plain_copy_is_refused(void)
     copy_file("incarnation", to);
     copy_file("lock", to);
     o.path = to;
-    refused(&o, "MQ-DATA-COPY");
+    refused(&o, "MQ-DATA-CLONE");
 }
 
-/* A copy that took the original's place, its lock file's inode number with it: the file system gave
- * the number out again. */
-static void I4_a_copy_that_got_the_same_inode_is_refused(void)
+/* A clone that took the original's place, its lock file's inode number with it: the file system
+ * gave the number out again. */
+static void I4_a_clone_that_got_the_same_inode_is_refused(void)
 {
     struct data_directory d;
     const char *id;
@@ -184,7 +184,7 @@ static void I4_a_copy_that_got_the_same_inode_is_refused(void)
         char *digit = strchr(value, '\n') - 1;
         *digit = *digit == '0' ? '1' : '0';
         CHECK_EQ(record_file_write(&disk_posix, path, "identity", r, "test", NULL), OK);
-        refused(&o, "MQ-DATA-COPY");
+        refused(&o, "MQ-DATA-CLONE");
     }
     free(r);
 }
@@ -220,7 +220,7 @@ static void a_change_of_any_byte_is_noticed(void)
     free(data);
 }
 
-static void I2_a_founded_node_without_its_incarnation_is_refused(void)
+static void I2_a_bootstrapped_node_without_its_incarnation_is_refused(void)
 {
     struct data_directory d;
     const char *id;
@@ -231,7 +231,7 @@ static void I2_a_founded_node_without_its_incarnation_is_refused(void)
     CHECK_EQ(open_it(&d, &o, &id), OK);
     d.saved = on_saved;
     d.saved_arg = &saved;
-    d.founded = true;
+    d.bootstrapped = true;
     data_directory_save(&d, &executor.executor);
     executor_inline_drain(&executor);
     data_directory_close(&d);
@@ -248,12 +248,12 @@ CHECK_MAIN
     random_init_seed(&rng, check_seed());
     executor_inline_init(&executor);
     RUN(I2_every_start_is_a_new_life);
-    RUN(I1_founded_born_and_acquainted_are_kept);
-    RUN(I4_another_node_cluster_or_founding_is_refused);
+    RUN(I1_bootstrapped_born_and_acquainted_are_kept);
+    RUN(I4_another_node_cluster_or_bootstrap_is_refused);
     RUN(I4_a_second_process_is_refused);
-    RUN(I4_a_plain_copy_is_refused);
-    RUN(I4_a_copy_that_got_the_same_inode_is_refused);
+    RUN(I4_a_plain_clone_is_refused);
+    RUN(I4_a_clone_that_got_the_same_inode_is_refused);
     RUN(a_change_of_any_byte_is_noticed);
-    RUN(I2_a_founded_node_without_its_incarnation_is_refused);
+    RUN(I2_a_bootstrapped_node_without_its_incarnation_is_refused);
     remove_tree(base);
 }

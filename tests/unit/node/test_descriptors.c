@@ -6,7 +6,7 @@
 static void half_of_few_are_ours(void)
 {
     for (uint64_t limit = 8; limit < 4096; limit++) {
-        struct descriptors_share d = descriptors_share(limit, 3, 2, 1000);
+        struct descriptors_allowance d = descriptors_allowance(limit, 3, 2, 1000);
         CHECK(d.handshakes >= 1 && d.handshakes <= HANDSHAKES_MAX);
         CHECK(d.clients >= 1 && d.clients <= 1000);
         uint64_t ours = limit - d.handshakes - d.clients;
@@ -16,14 +16,14 @@ static void half_of_few_are_ours(void)
 
 static void many_shards_take_their_part(void)
 {
-    struct descriptors_share few = descriptors_share(8192, 5, 4, 60000);
-    struct descriptors_share many = descriptors_share(8192, 5, 104, 60000);
+    struct descriptors_allowance few = descriptors_allowance(8192, 5, 4, 60000);
+    struct descriptors_allowance many = descriptors_allowance(8192, 5, 104, 60000);
     CHECK_EQ(few.clients - many.clients, 800);
 }
 
 static void with_enough_everybody_has_what_is_wanted(void)
 {
-    struct descriptors_share d = descriptors_share(UINT64_MAX, 5, 4, 1000);
+    struct descriptors_allowance d = descriptors_allowance(UINT64_MAX, 5, 4, 1000);
     CHECK_EQ(d.clients, 1000);
     CHECK_EQ(d.handshakes, HANDSHAKES_MAX);
 }

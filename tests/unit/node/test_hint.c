@@ -3,13 +3,13 @@
 
 #include <string.h>
 
-#include "node/data/founding.h"
-#include "node/loop.h"
+#include "node/data/layout.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "tests/lib/check.h"
 
 static struct loop loop;
-static const struct founding_node me;
+static const struct layout_node me;
 static struct self self = {.loop = &loop, .me = &me};
 static struct service service;
 static struct request request;

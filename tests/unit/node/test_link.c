@@ -22,10 +22,10 @@ static const struct link_ops link_operations; /* no link comes up */
 static struct link *open_link(void)
 {
     memset(&node, 0, sizeof(node));
-    struct founding_node *to = &node.founding.nodes[1];
-    node.founding.nodes_n = 2;
+    struct layout_node *to = &node.layout.nodes[1];
+    node.layout.nodes_n = 2;
     node.self = node_facts(&node);
-    node.self.me = &node.founding.nodes[0];
+    node.self.me = &node.layout.nodes[0];
     to->node = 2;
     snprintf(to->name, sizeof(to->name), "b");
     snprintf(to->address, sizeof(to->address), "b.example:1");

@@ -1,7 +1,7 @@
 /* What clients make a node keep in memory has a limit for all of them together. */
 #include "node/net/listener.h"
 
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "tests/lib/check.h"
 
@@ -29,7 +29,7 @@ static void come(struct session *s, uint64_t certificate, size_t bytes)
     CHECK_OK(buffer_reserve(&s->connection.in, bytes, &at));
     memset(at, 0, bytes);
     s->connection.in.size += bytes;
-    places_add(&listener.places[SESSION_CLIENT], &s->place, certificate);
+    slots_add(&listener.slots[SESSION_CLIENT], &s->slot, certificate);
 }
 
 static void requests_that_do_not_end_count_against_whoever_has_the_most(void)
@@ -38,7 +38,7 @@ static void requests_that_do_not_end_count_against_whoever_has_the_most(void)
     list_init(&loop.dirty);
     CHECK_OK(uv_loop_init(&loop.uv));
     listener.self = &self;
-    places_init(&listener.places[SESSION_CLIENT]);
+    slots_init(&listener.slots[SESSION_CLIENT]);
     come(&sessions[0], 1, 40000);
     come(&sessions[1], 2, 50000);
     come(&sessions[2], 1, 30000);

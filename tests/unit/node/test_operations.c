@@ -8,7 +8,7 @@ static struct operations o;
 static void an_operation_moves_and_ends(void)
 {
     memset(&o, 0, sizeof(o));
-    struct operation *op = operation_begin(&o, 1000, OPERATION_COPY, "mail", 100);
+    struct operation *op = operation_begin(&o, 1000, OPERATION_SNAPSHOT, "mail", 100);
     CHECK(op != NULL && op->id == 1 && op->running && op->total == 100);
     operation_move(op, 2000, 40, "fetching", "its answer");
     CHECK(op->done == 40 && op->moved_ms == 2000);
@@ -26,7 +26,7 @@ static void an_operation_moves_and_ends(void)
 static void one_that_fails_keeps_how_far_it_came(void)
 {
     memset(&o, 0, sizeof(o));
-    struct operation *op = operation_begin(&o, 0, OPERATION_COPY, "mail", 100);
+    struct operation *op = operation_begin(&o, 0, OPERATION_SNAPSHOT, "mail", 100);
     operation_move(op, 10, 40, NULL, NULL);
     operation_end(op, 20, STATUS_CANCELED);
     CHECK(op->done == 40 && op->outcome == STATUS_CANCELED);
@@ -40,7 +40,7 @@ static void many_of_one_kind_leave_room_for_others(void)
         n++;
     }
     CHECK_EQ(n, OPERATIONS_MAX / 2);
-    CHECK(operation_begin(&o, n, OPERATION_COPY, "x", 0) != NULL);
+    CHECK(operation_begin(&o, n, OPERATION_SNAPSHOT, "x", 0) != NULL);
 }
 
 static void those_that_ended_first_make_room_and_those_that_run_do_not(void)
@@ -56,10 +56,10 @@ static void those_that_ended_first_make_room_and_those_that_run_do_not(void)
     operation_end(NULL, 0, OK);
     operation_end(all[5], 200, OK);
     operation_end(all[3], 300, OK);
-    struct operation *next = operation_begin(&o, 400, OPERATION_COPY, "y", 0);
+    struct operation *next = operation_begin(&o, 400, OPERATION_SNAPSHOT, "y", 0);
     CHECK(next == all[5] && next->id == OPERATIONS_MAX + 1);
     CHECK(operation_begin(&o, 400, OPERATION_VERIFY, "y", 0) == all[3]);
-    CHECK(operation_begin(&o, 400, OPERATION_COPY, "y", 0) == NULL);
+    CHECK(operation_begin(&o, 400, OPERATION_SNAPSHOT, "y", 0) == NULL);
 }
 
 CHECK_MAIN

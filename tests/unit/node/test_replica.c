@@ -1,4 +1,4 @@
-/* The table that raft/ sees, over a real store: life of an environment, a copy that becomes
+/* The table that raft/ sees, over a real db: life of an environment, a snapshot that becomes
  * another node's, queries meanwhile. */
 #include "node/data/replica.h"
 
@@ -199,13 +199,13 @@ static void an_environment_lives_through_checkpoints_and_starts(void)
     node_close(&n);
 }
 
-static void a_copy_becomes_the_other_nodes_environment_and_old_readers_finish(void)
+static void a_snapshot_becomes_the_other_nodes_environment_and_old_readers_finish(void)
 {
     struct node a;
     struct node b;
     struct sm_descriptor d;
-    struct sm_copy *copy;
-    struct sm_copy *old;
+    struct sm_snapshot *snapshot;
+    struct sm_snapshot *old;
     struct sm_install *i;
     struct error e = {0};
     static uint8_t piece[65536];
@@ -218,30 +218,30 @@ static void a_copy_becomes_the_other_nodes_environment_and_old_readers_finish(vo
     write_some(&b, 3);
     checkpoint(&a, &d);
     block_unref(d.configuration);
-    CHECK_EQ(a.machine->ops->copy_open(a.machine->self, 1001, &copy, &d), STATUS_NOT_FOUND);
-    CHECK_OK(a.machine->ops->copy_open(a.machine->self, 1000, &copy, &d));
+    CHECK_EQ(a.machine->ops->snapshot_open(a.machine->self, 1001, &snapshot, &d), STATUS_NOT_FOUND);
+    CHECK_OK(a.machine->ops->snapshot_open(a.machine->self, 1000, &snapshot, &d));
     CHECK_OK(b.machine->ops->install_begin(b.machine->self, &d, &i));
     for (uint64_t at = 0; at < d.size; at += got) {
-        CHECK_OK(a.machine->ops->copy_read(copy, at, piece, sizeof(piece), &got));
+        CHECK_OK(a.machine->ops->snapshot_read(snapshot, at, piece, sizeof(piece), &got));
         CHECK_OK(b.machine->ops->install_write(i, at, piece, got));
         write_some(&a, 1);
     }
-    a.machine->ops->copy_close(copy);
+    a.machine->ops->snapshot_close(snapshot);
     struct uuid before = b.environment;
     CHECK_OK(b.machine->ops->install_commit(i, &b.environment, &e));
     CHECK(!uuid_equal(&before, &b.environment));
     CHECK_EQ(query_index(&b), 6);
     struct sm_descriptor held;
-    CHECK_OK(
-        b.machine->ops->copy_open(b.machine->self, 0, &old, &held)); /* a reader of the old one */
+    CHECK_OK(b.machine->ops->snapshot_open(b.machine->self, 0, &old,
+                                           &held)); /* a reader of the old one */
     block_unref(held.configuration);
     CHECK_EQ(environments(&b), 2);
     struct sm_descriptor opened;
     start(&b, &opened);
     CHECK_EQ(opened.index, 1000);
     CHECK_EQ(query_index(&b), 1000);
-    CHECK_OK(b.machine->ops->copy_read(old, 0, piece, sizeof(piece), &got));
-    b.machine->ops->copy_close(old);
+    CHECK_OK(b.machine->ops->snapshot_read(old, 0, piece, sizeof(piece), &got));
+    b.machine->ops->snapshot_close(old);
     start(&b, &opened); /* the old one goes at the next start, when nobody reads it */
     CHECK_EQ(environments(&b), 1);
     b.position.index = 1000;
@@ -322,7 +322,7 @@ static void only_what_a_data_node_sealed_for_this_place_is_applied(void)
     node_open(&stranger, 1);
     create(&stranger);
     CHECK_EQ(apply_one(&stranger, 1, sealed_set(&n, "hunter2", 2)), STATUS_NO_KEY);
-    CHECK_OK(apply_one(&n, 3, sealed_set(&n, "hunter3", 4))); /* the store is good */
+    CHECK_OK(apply_one(&n, 3, sealed_set(&n, "hunter3", 4))); /* the db is good */
     seal = NULL;
     node_close(&stranger);
     node_close(&n);
@@ -330,7 +330,7 @@ static void only_what_a_data_node_sealed_for_this_place_is_applied(void)
     seal_free(other);
 }
 
-/* A cluster that was founded without a key. */
+/* A cluster that was bootstrapped without a key. */
 static void without_a_key_entries_are_as_they_were(void)
 {
     struct node n;
@@ -351,6 +351,6 @@ CHECK_MAIN
     RUN(only_what_a_data_node_sealed_for_this_place_is_applied);
     RUN(without_a_key_entries_are_as_they_were);
     RUN(an_environment_lives_through_checkpoints_and_starts);
-    RUN(a_copy_becomes_the_other_nodes_environment_and_old_readers_finish);
+    RUN(a_snapshot_becomes_the_other_nodes_environment_and_old_readers_finish);
     RUN(a_lost_environment_is_said_and_a_foreign_one_refused);
 }

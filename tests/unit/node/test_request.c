@@ -1,5 +1,5 @@
-/* Reads that come to a node which has only just started: founded, and no shard runs yet. And what a
- * write is told, by what its shard said. */
+/* Reads that come to a node which has only just started: bootstrapped, and no shard runs yet. And
+ * what a write is told, by what its shard said. */
 #include "tests/unit/node/request_world.h"
 
 /* A local read of a shard, sent by a peer or a client: with what status it is refused. */
@@ -87,7 +87,7 @@ static void send_dear(struct session *s)
     send_request(s, &h, (struct bytes){payload, mq__command__pack(&command, payload)});
 }
 
-static void a_client_over_its_share_is_not_read_until_it_is_answered(void)
+static void a_client_over_its_allowance_is_not_read_until_it_is_answered(void)
 {
     struct session *s = stand_session_open(0, SESSION_CLIENT, STAND_OPERATOR);
     unsigned sent = 0;
@@ -123,17 +123,17 @@ static unsigned fill(struct session *s)
 
 static void one_certificate_leaves_room_for_the_requests_of_others(void)
 {
-    struct places *places = &stand.node.listener.places[SESSION_CLIENT];
+    struct slots *slots = &stand.node.listener.slots[SESSION_CLIENT];
     struct session *greedy = stand_session_open(0, SESSION_CLIENT, STAND_OPERATOR);
     struct session *other = stand_session_open(1, SESSION_CLIENT, STAND_OPERATOR);
-    places_add(places, &greedy->place, 1);
-    places_add(places, &other->place, 2);
+    slots_add(slots, &greedy->slot, 1);
+    slots_add(slots, &other->slot, 2);
     stand.node.cluster_config.level = 1;
     CHECK_EQ(fill(greedy), stand.node.config.node_requests_max / 2);
     CHECK_EQ(fill(other), stand.node.config.node_requests_max / 4);
     service_tick(&stand.node.service, stand.node.loop.now_ms + REQUEST_DEADLINE_MS);
-    places_remove(places, &greedy->place);
-    places_remove(places, &other->place);
+    slots_remove(slots, &greedy->slot);
+    slots_remove(slots, &other->slot);
     stand_session_close(greedy);
     stand_session_close(other);
 }
@@ -350,7 +350,7 @@ CHECK_MAIN
     RUN(a_read_of_a_shard_that_nobody_has_is_refused);
     RUN(an_index_without_its_epoch_is_refused);
     RUN(a_command_of_a_later_level_waits_until_the_level_is_known);
-    RUN(a_client_over_its_share_is_not_read_until_it_is_answered);
+    RUN(a_client_over_its_allowance_is_not_read_until_it_is_answered);
     RUN(one_certificate_leaves_room_for_the_requests_of_others);
     begin_to_lead(SHARD_DIRECTORY);
     begin_to_lead(mail_shard());

@@ -213,9 +213,9 @@ static void a_witness_passes_nothing_on(void)
     struct session *s = client_open();
     struct request_header h;
     lead(2);
-    stand.node.self.me = founding_find_node(&stand.node.founding, 3);
+    stand.node.self.me = layout_find_node(&stand.node.layout, 3);
     write_to(s);
-    stand.node.self.me = founding_find_node(&stand.node.founding, 1);
+    stand.node.self.me = layout_find_node(&stand.node.layout, 1);
     CHECK(!forwarded(2, &h));
     check_told(s, MQ__OUTCOME__OUTCOME_REFUSED, STATUS_NOT_LEADER);
     end(s);

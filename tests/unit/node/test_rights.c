@@ -1,5 +1,5 @@
 /* docs/security.md says who may do what. Each cell of its tables is compared with node/rights.c,
- * and each message of the wire must have a row there. docs/proof.sh security/matrix does the same
+ * and each message of the wire must have a row there. ./test.sh security/matrix does the same
  * with real certificates. */
 #include "tests/lib/rights_table.h"
 
@@ -67,7 +67,7 @@ static void hints_and_words_of_feeds_are_as_documented(void)
                 rights_subscribe(&askers[i], &subscribe, NULL));
         compare(rights_row_find("Hints", "feed_status"), column,
                 rights_feed_status(&askers[i], &status, NULL));
-        compare(rights_row_find("Hints", "copy"), column, rights_copy(&askers[i], NULL));
+        compare(rights_row_find("Hints", "snapshot"), column, rights_snapshot(&askers[i], NULL));
     }
 }
 

@@ -9,22 +9,22 @@
 static char beijing[] = "beijing", shanghai[] = "shanghai";
 static char *first[] = {beijing, shanghai}, *second[] = {shanghai, beijing};
 static char names[4][12] = {"directory", "bj", "bj-2", "sh"};
-static Mq__FoundingShard shards[4];
-static Mq__FoundingShard *list[4];
-static Mq__Founding founding = MQ__FOUNDING__INIT;
+static Mq__LayoutShard shards[4];
+static Mq__LayoutShard *list[4];
+static Mq__Layout layout = MQ__LAYOUT__INIT;
 
 static void found(void)
 {
     for (uint32_t i = 0; i < 4; i++) {
-        mq__founding_shard__init(&shards[i]);
+        mq__layout_shard__init(&shards[i]);
         shards[i].shard = i;
         shards[i].name = names[i];
         shards[i].n_preference = 2;
         shards[i].preference = i == 3 ? second : first;
         list[i] = &shards[i];
     }
-    founding.n_shards = 4;
-    founding.shards = list;
+    layout.n_shards = 4;
+    layout.shards = list;
 }
 
 static shard_id shard_of(const char *rules, const char *user, const char *site)
@@ -33,7 +33,7 @@ static shard_id shard_of(const char *rules, const char *user, const char *site)
     struct error e = {0};
     found();
     CHECK_OK(cluster_setting_check(cluster_setting_find("users.shard", &e), rules, &s, &e));
-    return user_rule_shard(&s.user_shards, &founding, user, site);
+    return user_rule_shard(&s.user_shards, &layout, user, site);
 }
 
 static void a_user_is_at_home_where_the_mail_host_stands(void)
@@ -63,12 +63,12 @@ static void a_rule_without_a_shard_is_refused(void)
     struct setting_list rules = {.n = 2, .items = {"*@a=home", "*=bejing"}};
     struct error e = {0};
     found();
-    CHECK_EQ(user_rules_check(&rules, &founding, &e), STATUS_INVALID);
+    CHECK_EQ(user_rules_check(&rules, &layout, &e), STATUS_INVALID);
     CHECK(strstr(e.text, "*=bejing") != NULL);
     rules = (struct setting_list){.n = 1, .items = {"*=directory"}};
-    CHECK_EQ(user_rules_check(&rules, &founding, &e), STATUS_INVALID);
+    CHECK_EQ(user_rules_check(&rules, &layout, &e), STATUS_INVALID);
     rules = (struct setting_list){.n = 3, .items = {"a=none", "b=sh", "*=home"}};
-    CHECK_OK(user_rules_check(&rules, &founding, &e));
+    CHECK_OK(user_rules_check(&rules, &layout, &e));
 }
 
 CHECK_MAIN

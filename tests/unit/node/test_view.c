@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "node/loop.h"
+#include "proto/net/loop.h"
 #include "node/self.h"
 #include "tests/lib/check.h"
 

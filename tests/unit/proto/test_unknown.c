@@ -25,7 +25,7 @@ static void a_later_version_may_say_more(void)
 {
     static const uint8_t known[] = {1 << 3 | 2, 1, 'h'};
     static const uint8_t outside[] = {0xa0, 6, 7};                           /* field 100 */
-    static const uint8_t inside[] = {14 << 3 | 2, 5, 1 << 3, 1, 0xa0, 6, 7}; /* of a trouble */
+    static const uint8_t inside[] = {14 << 3 | 2, 5, 1 << 3, 1, 0xa0, 6, 7}; /* of a problem */
     static const uint8_t highest[] = {0xf8, 0xff, 0xff, 0xff, 0x0f, 1};      /* 2^29 - 1 */
     CHECK(ok(known, sizeof(known)));
     CHECK(ok(outside, sizeof(outside)));

@@ -10,14 +10,14 @@ static void say_counted(uint32_t kind, uint32_t cause, const char *name, uint64_
 {
     char *names[] = {(char *)(uintptr_t)name, (char *)(uintptr_t)name};
     uint64_t numbers[] = {n, 4, 5};
-    Mq__FeedTrouble t = MQ__FEED_TROUBLE__INIT;
+    Mq__FeedProblem t = MQ__FEED_PROBLEM__INIT;
     t.kind = kind;
     t.cause = cause;
     t.names = names;
     t.n_names = 2;
     t.numbers = numbers;
     t.n_numbers = 3;
-    words_of_trouble(&t, &said);
+    words_of_problem(&t, &said);
 }
 
 static void say(uint32_t kind, uint32_t cause, const char *name)
@@ -27,7 +27,7 @@ static void say(uint32_t kind, uint32_t cause, const char *name)
 
 static void every_kind_has_an_id_a_sentence_and_a_hint(void)
 {
-    for (uint32_t kind = 1; kind < TROUBLE_KINDS; kind++) {
+    for (uint32_t kind = 1; kind < PROBLEM_KINDS; kind++) {
         say(kind, CAUSE_NONE, "x");
         CHECK(said.id != NULL && strncmp(said.id, "MQ-", 3) == 0);
         CHECK(said.text[0] != '\0' && said.hint[0] != '\0');
@@ -37,7 +37,7 @@ static void every_kind_has_an_id_a_sentence_and_a_hint(void)
 
 static void one_thing_is_singular(void)
 {
-    say_counted(TROUBLE_UNASSIGNED, CAUSE_NONE, "anna@bj.example", 1);
+    say_counted(PROBLEM_UNASSIGNED, CAUSE_NONE, "anna@bj.example", 1);
     CHECK_STR_EQ(said.text, "1 user has no shard, so its mail is not recorded: anna@bj.example");
     CHECK_STR_EQ(COUNT(0, "entry", "entries"), "0 entries");
     CHECK_STR_EQ(COUNT(1, "entry", "entries"), "1 entry");
@@ -46,20 +46,20 @@ static void one_thing_is_singular(void)
 
 static void parameters_stand_where_the_sentence_wants_them(void)
 {
-    say(TROUBLE_UNASSIGNED, CAUSE_NONE, "anna@bj.example");
+    say(PROBLEM_UNASSIGNED, CAUSE_NONE, "anna@bj.example");
     CHECK_STR_EQ(said.text,
                  "3 users have no shard, so their mail is not recorded; one is anna@bj.example");
     CHECK_STR_EQ(said.hint, "clusterctl user assign anna@bj.example SHARD");
-    say(TROUBLE_USER, CAUSE_REFUSED, "");
+    say(PROBLEM_USER, CAUSE_REFUSED, "");
     CHECK_STR_EQ(said.text,
                  "the mail of this user could not be reported 3 times in a row: the cluster "
                  "refuses a report: over a stated limit");
-    Mq__FeedTrouble t = MQ__FEED_TROUBLE__INIT;
+    Mq__FeedProblem t = MQ__FEED_PROBLEM__INIT;
     uint64_t times[] = {1700000000000, 1709164800000};
-    t.kind = TROUBLE_QUEUE_GAP;
+    t.kind = PROBLEM_QUEUE_GAP;
     t.numbers = times;
     t.n_numbers = 2;
-    words_of_trouble(&t, &said);
+    words_of_problem(&t, &said);
     CHECK(strstr(said.text, "from about 2023-11-14 22:13Z to 2024-02-29 00:00Z") != NULL);
 }
 
@@ -71,18 +71,18 @@ static void what_is_not_known_is_a_number_without_a_hint(void)
     CHECK_STR_EQ(said.hint, "");
     say(0, 0, "x");
     CHECK_STR_EQ(said.id, "MQ-FEED-UNKNOWN");
-    say(TROUBLE_USER, 4711, "x"); /* an unknown cause: the kind is known */
+    say(PROBLEM_USER, 4711, "x"); /* an unknown cause: the kind is known */
     CHECK_STR_EQ(said.text, "the mail of this user could not be reported 3 times in a row");
 }
 
 static void parameters_that_are_missing_are_question_marks(void)
 {
-    for (uint32_t kind = 1; kind < TROUBLE_KINDS; kind++) {
+    for (uint32_t kind = 1; kind < PROBLEM_KINDS; kind++) {
         for (uint32_t cause = 0; cause < 20; cause++) {
-            Mq__FeedTrouble t = MQ__FEED_TROUBLE__INIT;
+            Mq__FeedProblem t = MQ__FEED_PROBLEM__INIT;
             t.kind = kind;
             t.cause = cause;
-            words_of_trouble(&t, &said);
+            words_of_problem(&t, &said);
             CHECK(said.text[0] != '\0');
         }
     }
@@ -92,7 +92,7 @@ static void parameters_that_are_missing_are_question_marks(void)
 static void not_in_the_hint(const char *name)
 {
     struct words plain;
-    for (uint32_t kind = 1; kind < TROUBLE_KINDS; kind++) {
+    for (uint32_t kind = 1; kind < PROBLEM_KINDS; kind++) {
         for (uint32_t cause = 0; cause < 20; cause++) {
             say(kind, cause, "");
             plain = said;

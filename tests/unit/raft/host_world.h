@@ -42,7 +42,7 @@ struct toy {
     uint64_t poison[2];       /* indexes of entries that it can't apply; 0: none */
     uint64_t skipped[TOY_SKIPS], durable_skipped[TOY_SKIPS]; /* entries */
     uint64_t committed;                                      /* index that readers see */
-    uint64_t reads[4];                                       /* of a copy, by piece */
+    uint64_t reads[4];                                       /* of a snapshot, by piece */
     uint64_t time_ms;                                        /* replicated time */
 };
 
@@ -51,7 +51,7 @@ struct sm_checkpoint {
     uint64_t sum;
     uint64_t skipped[TOY_SKIPS];
 };
-struct sm_copy {
+struct sm_snapshot {
     struct toy *toy;
     struct sm_descriptor d;
     uint64_t sum;
@@ -242,14 +242,14 @@ static void toy_release(void *sm, struct sm_checkpoint *c, bool durable)
     free(c);
 }
 
-static enum status toy_copy_open(void *sm, uint64_t min_index, struct sm_copy **out,
-                                 struct sm_descriptor *d)
+static enum status toy_snapshot_open(void *sm, uint64_t min_index, struct sm_snapshot **out,
+                                     struct sm_descriptor *d)
 {
     struct toy *t = sm;
     if (t->durable.index < min_index) {
         return STATUS_NOT_FOUND;
     }
-    struct sm_copy *c = calloc(1, sizeof(*c));
+    struct sm_snapshot *c = calloc(1, sizeof(*c));
     c->toy = t;
     c->d = t->durable;
     c->sum = t->durable_sum;
@@ -260,8 +260,8 @@ static enum status toy_copy_open(void *sm, uint64_t min_index, struct sm_copy **
     return OK;
 }
 
-static enum status toy_copy_read(struct sm_copy *c, uint64_t offset, uint8_t *data, size_t size,
-                                 size_t *out_size)
+static enum status toy_snapshot_read(struct sm_snapshot *c, uint64_t offset, uint8_t *data,
+                                     size_t size, size_t *out_size)
 {
     memset(data, 0, 4096);
     put_le64(data, c->sum);
@@ -272,7 +272,7 @@ static enum status toy_copy_read(struct sm_copy *c, uint64_t offset, uint8_t *da
     return OK;
 }
 
-static void toy_copy_close(struct sm_copy *c)
+static void toy_snapshot_close(struct sm_snapshot *c)
 {
     free(c);
 }
@@ -323,9 +323,9 @@ static const struct sm_ops toy_ops = {toy_create,
                                       toy_begin,
                                       toy_finish,
                                       toy_release,
-                                      toy_copy_open,
-                                      toy_copy_read,
-                                      toy_copy_close,
+                                      toy_snapshot_open,
+                                      toy_snapshot_read,
+                                      toy_snapshot_close,
                                       toy_install_begin,
                                       toy_install_write,
                                       toy_install_commit,
@@ -349,15 +349,15 @@ struct world_node {
     struct random random;
     char directory[200];
     bool up;
-    unsigned hung;              /* lanes whose jobs never end, by bit */
-    struct copy_fetch *fetch;   /* dialled by us */
-    struct copy_source *source; /* served by us */
+    unsigned hung;                  /* lanes whose jobs never end, by bit */
+    struct snapshot_fetch *fetch;   /* dialled by us */
+    struct snapshot_source *source; /* served by us */
     uint32_t source_peer;
     struct block *paused;
 };
 
 static struct world_node nodes[NODES + 1];
-static int cut_copies_after = -1; /* pieces, then the connection breaks, once */
+static int cut_snapshots_after = -1; /* pieces, then the connection breaks, once */
 static struct list network;
 static uint64_t now_ms = 1000;
 static char root[100];
@@ -412,121 +412,121 @@ static struct frame frame_of(struct block *b)
     return f;
 }
 
-static enum status world_dial(void *arg, struct copy_fetch *f)
+static enum status world_dial(void *arg, struct snapshot_fetch *f)
 {
     struct world_node *n = arg;
-    struct world_node *peer = &nodes[copy_fetch_node(f)];
+    struct world_node *peer = &nodes[snapshot_fetch_node(f)];
     if (!peer->up || peer->source != NULL) { /* it serves one at a time */
         return STATUS_UNREACHABLE;
     }
-    struct block *request = copy_fetch_request(f);
+    struct block *request = snapshot_fetch_request(f);
     struct frame frame = frame_of(request);
     n->fetch = f;
     peer->source_peer = (uint32_t)(n - nodes);
-    enum status s = copy_source_new(peer->host, (node_id)(n - nodes), &frame, &peer->source);
+    enum status s = snapshot_source_new(peer->host, (node_id)(n - nodes), &frame, &peer->source);
     block_unref(request);
     return s;
 }
 
-static void world_hang_up(void *arg, struct copy_fetch *f)
+static void world_hang_up(void *arg, struct snapshot_fetch *f)
 {
     struct world_node *n = arg;
-    struct world_node *peer = &nodes[copy_fetch_node(f)];
-    copy_source_free(peer->source);
+    struct world_node *peer = &nodes[snapshot_fetch_node(f)];
+    snapshot_source_free(peer->source);
     peer->source = NULL;
     n->fetch = NULL;
 }
 
-static bool copies_hang;       /* no frame of a copy arrives */
-static uint64_t copy_frame_ms; /* one travels so long */
+static bool snapshots_hang;        /* no frame of a snapshot arrives */
+static uint64_t snapshot_frame_ms; /* one travels so long */
 
-static void copy_frame_arrives(struct world_node *n, struct copy_source *c, struct block *b)
+static void snapshot_frame_arrives(struct world_node *n, struct snapshot_source *c, struct block *b)
 {
     struct world_node *peer = &nodes[n->source_peer];
     struct frame f = frame_of(b);
-    if (peer->fetch == NULL || copies_hang) {
+    if (peer->fetch == NULL || snapshots_hang) {
         return;
     }
-    if (f.kind == FRAME_COPY_DATA && cut_copies_after-- == 0) {
-        struct copy_fetch *cut = peer->fetch;
+    if (f.kind == FRAME_SNAPSHOT_DATA && cut_snapshots_after-- == 0) {
+        struct snapshot_fetch *cut = peer->fetch;
         peer->fetch = NULL;
         n->source = NULL;
-        copy_source_free(c);
-        copy_fetch_closed(cut, STATUS_CLOSED);
+        snapshot_source_free(c);
+        snapshot_fetch_closed(cut, STATUS_CLOSED);
         return;
     }
-    enum status s = copy_fetch_receive(peer->fetch, &f);
+    enum status s = snapshot_fetch_receive(peer->fetch, &f);
     if (s == STATUS_BUSY) {
         peer->paused = block_ref(b);
         return;
     }
     if (s != OK) { /* as the node does: the connection ends */
-        struct copy_fetch *ended = peer->fetch;
+        struct snapshot_fetch *ended = peer->fetch;
         peer->fetch = NULL;
-        copy_fetch_closed(ended, s);
+        snapshot_fetch_closed(ended, s);
         return;
     }
-    copy_source_written(c);
+    snapshot_source_written(c);
 }
 
-struct copy_frame {
+struct snapshot_frame {
     struct list link;
     uint64_t at_ms;
     struct world_node *from;
-    struct copy_source *source;
+    struct snapshot_source *source;
     struct block *frame;
 };
-static struct list copy_frames;
+static struct list snapshot_frames;
 
-static void world_copy_send(void *arg, struct copy_source *c, struct block *b)
+static void world_snapshot_send(void *arg, struct snapshot_source *c, struct block *b)
 {
-    if (copy_frame_ms == 0) {
-        copy_frame_arrives(arg, c, b);
+    if (snapshot_frame_ms == 0) {
+        snapshot_frame_arrives(arg, c, b);
         return;
     }
-    struct copy_frame *f = malloc(sizeof(*f));
-    *f = (struct copy_frame){
-        .at_ms = now_ms + copy_frame_ms, .from = arg, .source = c, .frame = block_ref(b)};
-    list_push_back(&copy_frames, &f->link);
+    struct snapshot_frame *f = malloc(sizeof(*f));
+    *f = (struct snapshot_frame){
+        .at_ms = now_ms + snapshot_frame_ms, .from = arg, .source = c, .frame = block_ref(b)};
+    list_push_back(&snapshot_frames, &f->link);
 }
 
-static void copy_frames_arrive(bool all)
+static void snapshot_frames_arrive(bool all)
 {
-    list_each_safe(l, &copy_frames)
+    list_each_safe(l, &snapshot_frames)
     {
-        struct copy_frame *f = container_of(l, struct copy_frame, link);
+        struct snapshot_frame *f = container_of(l, struct snapshot_frame, link);
         if (!all && f->at_ms > now_ms) {
             continue;
         }
         list_remove(l);
         if (!all && f->from->source == f->source) {
-            copy_frame_arrives(f->from, f->source, f->frame);
+            snapshot_frame_arrives(f->from, f->source, f->frame);
         }
         block_unref(f->frame);
         free(f);
     }
 }
 
-static void world_resume(void *arg, struct copy_fetch *f)
+static void world_resume(void *arg, struct snapshot_fetch *f)
 {
     struct world_node *n = arg;
     struct block *b = n->paused;
     n->paused = NULL;
     struct frame frame = frame_of(b);
-    CHECK_EQ(copy_fetch_receive(f, &frame), OK);
+    CHECK_EQ(snapshot_fetch_receive(f, &frame), OK);
     block_unref(b);
-    struct world_node *peer = &nodes[copy_fetch_node(f)];
+    struct world_node *peer = &nodes[snapshot_fetch_node(f)];
     if (peer->source != NULL) {
-        copy_source_written(peer->source);
+        snapshot_source_written(peer->source);
     }
 }
 
-static void world_end(void *arg, struct copy_source *c)
+static void world_end(void *arg, struct snapshot_source *c)
 {
     struct world_node *n = arg;
     CHECK(n->source == c || n->source == NULL);
     n->source = NULL;
-    copy_source_free(c);
+    snapshot_source_free(c);
 }
 
 static uint64_t kept_bytes = 64 * 1024; /* of the log, for voters that lack them */
@@ -563,11 +563,11 @@ static void start(uint32_t id)
         .failed = world_failed,
         .shard_changed = world_changed,
         .applied = world_applied,
-        .copy_dial = world_dial,
-        .copy_hang_up = world_hang_up,
-        .copy_resume = world_resume,
-        .copy_send = world_copy_send,
-        .copy_end = world_end,
+        .snapshot_dial = world_dial,
+        .snapshot_hang_up = world_hang_up,
+        .snapshot_resume = world_resume,
+        .snapshot_send = world_snapshot_send,
+        .snapshot_end = world_end,
         .arg = n,
     };
     struct error e = {0};
@@ -582,7 +582,7 @@ static void start(uint32_t id)
                                .replica = 100 + id,
                                .members_n = NODES,
                                .machine = {&toy_ops, &n->toy},
-                               .found = true};
+                               .may_bootstrap = true};
     if (id == witness) {
         so.machine = (struct state_machine){NULL, NULL};
     }
@@ -603,7 +603,7 @@ static void stop(uint32_t id)
     struct world_node *n = &nodes[id];
     executor_inline_drain(&n->executor);
     n->up = false;
-    copy_source_free(n->source); /* whoever copies from it hears nothing more */
+    snapshot_source_free(n->source); /* whoever fetches from it hears nothing more */
     n->source = NULL;
     host_close(n->host);
     executor_inline_drain(&n->executor);
@@ -650,7 +650,7 @@ static void step(void)
     if (now_ms % 100 == 0) {
         read_clocks();
     }
-    copy_frames_arrive(false);
+    snapshot_frames_arrive(false);
     struct list arrived;
     list_init(&arrived);
     list_splice(&arrived, &network);
@@ -765,7 +765,7 @@ __attribute__((unused)) static void begin(void)
     snprintf(root, sizeof(root), "/tmp/mq-test-host-XXXXXX");
     CHECK(mkdtemp(root) != NULL);
     list_init(&network);
-    list_init(&copy_frames);
+    list_init(&snapshot_frames);
     memset(nodes, 0, sizeof(nodes));
     for (uint32_t i = 1; i <= NODES; i++) {
         start(i);
@@ -780,7 +780,7 @@ __attribute__((unused)) static void end(void)
         }
         block_unref(nodes[i].toy.durable.configuration);
     }
-    copy_frames_arrive(true);
+    snapshot_frames_arrive(true);
     for (struct list *l = list_pop(&network); l != NULL; l = list_pop(&network)) {
         struct packet *p = container_of(l, struct packet, link);
         block_unref(p->frame);

@@ -2,7 +2,7 @@
  * quiet network. */
 #include "raft/engine.h"
 
-#include "raft/guard.h"
+#include "raft/workaround.h"
 #include "tests/unit/raft/mini_cluster.h"
 
 #define SEED 20261124
@@ -126,7 +126,7 @@ static void U2_after_start_the_commit_index_is_the_snapshot_or_1(void)
         CHECK_EQ(engine_term(r.e), 2);
         CHECK(!r.term_changed);
         for (uint64_t k = engine_first_index(r.e); k <= 11; k++) {
-            CHECK_EQ(guard_term_of((const struct raft *)r.e, k),
+            CHECK_EQ(workaround_term_of((const struct raft *)r.e, k),
                      k == 1 ? 1 : 2); /* struct raft is its first member */
         }
         engine_free(r.e);

@@ -51,7 +51,8 @@ static int written_in(int most)
 
 static void a_leader_with_a_thread_that_stops_is_replaced(void)
 {
-    static const char *const names[LANE_COUNT] = {"log", "apply", "sync", "read", "copy", "scrub"};
+    static const char *const names[LANE_COUNT] = {"log",  "apply",    "sync",
+                                                  "read", "snapshot", "scrub"};
     for (unsigned lane = 0; lane < LANE_COUNT; lane++) {
         begin();
         write_some(5);

@@ -1,5 +1,5 @@
 /* Tests three hosts. A write is applied everywhere, and a read sees it. A killed leader is
- * replaced. All hosts restart from disk. A lagging replica gets a copy. */
+ * replaced. All hosts restart from disk. A lagging replica gets a snapshot. */
 #include "tests/unit/raft/host_world.h"
 
 static void a_write_is_applied_everywhere_and_a_read_sees_it(void)
@@ -65,7 +65,7 @@ static void all_start_again_from_disk(void)
     end();
 }
 
-static void K3_a_replica_that_the_log_no_longer_reaches_gets_a_copy(void)
+static void K3_a_replica_that_the_log_no_longer_reaches_gets_a_snapshot(void)
 {
     begin();
     uint32_t l = wait_leader();
@@ -110,8 +110,8 @@ static void run_writing(int ms)
     }
 }
 
-/* Far more is written while the copy travels than is kept for a voter that is away. */
-static void a_returning_replica_is_level_after_one_copy_while_writes_go_on(void)
+/* Far more is written while the snapshot travels than is kept for a voter that is away. */
+static void a_returning_replica_is_level_after_one_snapshot_while_writes_go_on(void)
 {
     begin();
     write_some(20);
@@ -119,7 +119,7 @@ static void a_returning_replica_is_level_after_one_copy_while_writes_go_on(void)
     uint32_t behind = wait_leader() % NODES + 1;
     stop(behind);
     run_writing(5000);
-    copy_frame_ms = 700;
+    snapshot_frame_ms = 700;
     start(behind);
     run_writing(8000);
     struct shard_view v;
@@ -127,7 +127,7 @@ static void a_returning_replica_is_level_after_one_copy_while_writes_go_on(void)
     CHECK_EQ(v.installs_total, 1);
     CHECK_EQ(v.state, SHARD_RUNNING);
     CHECK(v.last_index + 10 > log_last_index(host_log(nodes[leader()].host), SHARD));
-    copy_frame_ms = 0;
+    snapshot_frame_ms = 0;
     run(1000);
     check_equal();
     end();
@@ -169,9 +169,9 @@ static void wait_for(uint32_t node, enum status want)
     check_equal();
 }
 
-/* The environment cannot be opened for a while, but it is intact, so no copy may replace it. The
- * same holds when this happens repeatedly and the current segment fills up: three entries hold back
- * nothing of the log. */
+/* The environment cannot be opened for a while, but it is intact, so no snapshot may replace it.
+ * The same holds when this happens repeatedly and the current segment fills up: three entries hold
+ * back nothing of the log. */
 static void check_waits(enum status want, int times)
 {
     begin();
@@ -190,8 +190,8 @@ static void an_environment_that_can_not_be_opened_for_want_of_something_waits(vo
     check_waits(STATUS_NO_FILES, 1);
 }
 
-/* How many copies a replica was sent that missed so many entries. */
-static uint64_t copies_after_missing(int entries)
+/* How many snapshots a replica was sent that missed so many entries. */
+static uint64_t snapshots_after_missing(int entries)
 {
     begin();
     write_some(20);
@@ -203,17 +203,17 @@ static uint64_t copies_after_missing(int entries)
     start(behind);
     run(3000);
     check_equal();
-    uint64_t copies = view_of(behind).installs_total;
+    uint64_t snapshots = view_of(behind).installs_total;
     end();
-    return copies;
+    return snapshots;
 }
 
 /* Each of these entries takes a whole block of the log. So they hold back far more of the log than
  * their own size. */
 static void entries_are_kept_for_a_voter_until_they_hold_back_too_much(void)
 {
-    CHECK_EQ(copies_after_missing(40), 0);
-    CHECK_EQ(copies_after_missing(200), 1);
+    CHECK_EQ(snapshots_after_missing(40), 0);
+    CHECK_EQ(snapshots_after_missing(200), 1);
 }
 
 /* The entries that an absent voter lacks lie in older and older segments. That must not cause a
@@ -319,8 +319,8 @@ static void leadership_goes_home_unless_somebody_chose_otherwise(void)
     preferred = 0;
 }
 
-/* A copy that stands still falls behind: its lag has a trend that its leader tells. */
-static void a_leader_tells_the_trend_of_a_copy_that_stands_still(void)
+/* A replica that stands still falls behind: its lag has a trend that its leader tells. */
+static void a_leader_tells_the_trend_of_a_replica_that_stands_still(void)
 {
     begin();
     write_some(3);
@@ -356,7 +356,7 @@ static enum shard_state state_with_an_older_log(void)
     shell("cp -a %s/n%u %s/old", root, victim, root);
     start(victim);
     write_some(30);
-    run(1000); /* checkpoints: the store is at 40 */
+    run(1000); /* checkpoints: the db is at 40 */
     stop(victim);
     shell("rm -rf %s/n%u && mv %s/old %s/n%u", root, victim, root, root, victim);
     start(victim);
@@ -367,7 +367,7 @@ static enum shard_state state_with_an_older_log(void)
     return v.state;
 }
 
-static void W6_a_log_that_ends_below_its_store_is_refused(void)
+static void W6_a_log_that_ends_below_its_db_is_refused(void)
 {
     CHECK_EQ(state_with_an_older_log(), SHARD_REFUSED);
 }
@@ -426,10 +426,10 @@ CHECK_MAIN
     RUN(entries_are_kept_for_a_voter_until_they_hold_back_too_much);
     RUN(a_voter_that_is_away_costs_no_more_checkpoints);
     RUN(a_view_tells_since_when_and_why_its_leader_leads);
-    RUN(a_leader_tells_the_trend_of_a_copy_that_stands_still);
-    RUN(K3_a_replica_that_the_log_no_longer_reaches_gets_a_copy);
-    RUN(a_returning_replica_is_level_after_one_copy_while_writes_go_on);
-    RUN(W6_a_log_that_ends_below_its_store_is_refused);
+    RUN(a_leader_tells_the_trend_of_a_replica_that_stands_still);
+    RUN(K3_a_replica_that_the_log_no_longer_reaches_gets_a_snapshot);
+    RUN(a_returning_replica_is_level_after_one_snapshot_while_writes_go_on);
+    RUN(W6_a_log_that_ends_below_its_db_is_refused);
     RUN(W6_taken_out_the_short_log_would_vote);
     RUN(a_read_without_a_majority_is_not_answered);
     RUN(without_its_round_such_a_read_would_be_answered);

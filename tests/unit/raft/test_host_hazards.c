@@ -1,6 +1,6 @@
-/* Tests hazards of checkpoints, copies and restarts of one shard, with the toy state machine of
+/* Tests hazards of checkpoints, snapshots and restarts of one shard, with the toy state machine of
  * host_world.h. The comment at each rule in raft/shard*.c says what the rule prevents.
- * docs/proof.d/cluster/hazards.sh takes the rules out one by one. */
+ * tests/system/cluster/hazards.sh takes the rules out one by one. */
 #include "proto/peer.pb-c.h"
 #include "tests/unit/raft/host_world.h"
 
@@ -56,7 +56,7 @@ static void K1_a_checkpoint_that_is_not_durable_is_no_snapshot(void)
     end();
 }
 
-static void K2_a_copy_goes_on_where_its_connection_broke(void)
+static void K2_a_snapshot_goes_on_where_its_connection_broke(void)
 {
     begin();
     uint32_t behind = wait_leader() % NODES + 1;
@@ -68,10 +68,10 @@ static void K2_a_copy_goes_on_where_its_connection_broke(void)
     for (uint32_t i = 1; i <= NODES; i++) {
         memset(nodes[i].toy.reads, 0, sizeof(nodes[i].toy.reads));
     }
-    cut_copies_after = 1; /* the second of two pieces */
+    cut_snapshots_after = 1; /* the second of two pieces */
     start(behind);
     run(4000);
-    CHECK(cut_copies_after < 0); /* it was reached */
+    CHECK(cut_snapshots_after < 0); /* it was reached */
     uint64_t first = 0, second = 0;
     for (uint32_t i = 1; i <= NODES; i++) {
         first += nodes[i].toy.reads[0];
@@ -81,24 +81,25 @@ static void K2_a_copy_goes_on_where_its_connection_broke(void)
     CHECK_EQ(second, 2);
     write_some(5);
     check_equal();
-    cut_copies_after = -1;
+    cut_snapshots_after = -1;
     end();
 }
 
-static enum status ask_for_a_copy(uint32_t node, struct copy_source **out_c)
+static enum status ask_for_a_snapshot(uint32_t node, struct snapshot_source **out_c)
 {
     struct shard *s = shard_of(node);
-    Mq__CopyRequest m = MQ__COPY_REQUEST__INIT;
+    Mq__SnapshotRequest m = MQ__SNAPSHOT_REQUEST__INIT;
     m.shard = SHARD;
     m.epoch_number = s->o.epoch.number;
     m.epoch_id = s->o.epoch.id;
     m.cluster_id = (ProtobufCBinaryData){16, s->host->o.cluster.bytes};
     uint8_t header[256];
-    struct bytes packed = {header, mq__copy_request__pack(&m, header)};
+    struct bytes packed = {header, mq__snapshot_request__pack(&m, header)};
     struct block *request;
-    CHECK_EQ(frame_block_new(FRAME_COPY_REQUEST, packed, (struct bytes){NULL, 0}, &request), OK);
+    CHECK_EQ(frame_block_new(FRAME_SNAPSHOT_REQUEST, packed, (struct bytes){NULL, 0}, &request),
+             OK);
     struct frame f = frame_of(request);
-    enum status status = copy_source_new(s->host, 1, &f, out_c);
+    enum status status = snapshot_source_new(s->host, 1, &f, out_c);
     block_unref(request);
     return status;
 }
@@ -112,34 +113,35 @@ static void K2_a_receiver_that_comes_back_quickly_leaves_little_behind(void)
     run(1000);
     uint32_t source = wait_leader();
     nodes[source].hung = ~0u;
-    struct copy_source *c = NULL;
+    struct snapshot_source *c = NULL;
     uint32_t taken = 0;
     enum status status = OK;
     for (int i = 0; i < 100; i++) {
-        status = ask_for_a_copy(source, &c);
+        status = ask_for_a_snapshot(source, &c);
         if (status == OK) {
             taken++;
-            copy_source_free(c);
+            snapshot_source_free(c);
         }
     }
     CHECK_EQ(status, STATUS_BUSY);
     CHECK_EQ(taken, 8);
     nodes[source].hung = 0;
     run(100);
-    CHECK_EQ(shard_of(source)->host->copies_abandoned, 0);
+    CHECK_EQ(shard_of(source)->host->snapshots_abandoned, 0);
     CHECK(list_empty(
         &shard_of(source)
-             ->host->copy_sources)); /* no head was sent, so nobody can go on with these pins */
-    CHECK_EQ(ask_for_a_copy(source, &c), OK);
+             ->host->snapshot_sources)); /* no head was sent, so nobody can go on with these pins */
+    CHECK_EQ(ask_for_a_snapshot(source, &c), OK);
     run(100);
-    copy_source_free(c);
-    CHECK(!list_empty(&shard_of(source)->host->copy_sources)); /* with this one they can */
+    snapshot_source_free(c);
+    CHECK(!list_empty(&shard_of(source)->host->snapshot_sources)); /* with this one they can */
     write_some(5);
     check_equal();
     end();
 }
 
-/* A repair keeps the log, so its copy must lie within the log as it is when the copy has come. */
+/* A repair keeps the log, so its snapshot must lie within the log as it is when the snapshot has
+ * come. */
 static void K4_a_repair_outside_the_log_is_not_taken(void)
 {
     begin();
@@ -168,14 +170,14 @@ static void K4_a_repair_outside_the_log_is_not_taken(void)
     end();
 }
 
-/* Its entries hold back the log of all shards of the node, and no copy comes. */
+/* Its entries hold back the log of all shards of the node, and no snapshot comes. */
 static uint32_t lose_a_state_for_good(void)
 {
     begin();
     write_some(20);
     run(1000);
     uint32_t victim = wait_leader() % NODES + 1;
-    copies_hang = true;
+    snapshots_hang = true;
     shard_lose_environment(shard_of(victim), STATUS_IO);
     return victim;
 }
@@ -192,7 +194,7 @@ static void a_replica_without_its_state_gives_up_its_log_and_votes_on(void)
     write_some(600);
     CHECK(held(victim) < 3 * 256 * 1024);
     CHECK_EQ(shard_of(victim)->state, SHARD_LOST);
-    stop(victim); /* its log begins above its store: that is no damage */
+    stop(victim); /* its log begins above its db: that is no damage */
     start(victim);
     run(500);
     CHECK_EQ(shard_of(victim)->state, SHARD_LOST);
@@ -200,7 +202,7 @@ static void a_replica_without_its_state_gives_up_its_log_and_votes_on(void)
     stop(third);
     write_some(20); /* its vote and its log count */
     start(third);
-    copies_hang = false;
+    snapshots_hang = false;
     for (int i = 0; i < 60000 && shard_of(victim)->state != SHARD_RUNNING; i++) {
         step();
     }
@@ -217,7 +219,7 @@ static void a_replica_without_its_state_keeps_what_another_one_lacks(void)
     uint64_t sum = nodes[l].toy.sum;
     CHECK(held(victim) > 3 * 256 * 1024);
     stop(l); /* for ever: the only state that had all of it */
-    copies_hang = false;
+    snapshots_hang = false;
     start(away);
     for (int i = 0; i < 60000 && (leader() != away || nodes[away].toy.sum != sum); i++) {
         step();
@@ -228,7 +230,7 @@ static void a_replica_without_its_state_keeps_what_another_one_lacks(void)
 }
 
 /* The safe level rises with each entry that a slow voter gets. Each record goes to the disk, and
- * may end a copy that has just begun. */
+ * may end a snapshot that has just begun. */
 static void a_replica_without_its_state_gives_up_whole_segments(void)
 {
     struct shard *s = shard_of(lose_a_state_for_good());
@@ -241,7 +243,7 @@ static void a_replica_without_its_state_gives_up_whole_segments(void)
     CHECK(s->checkpoints_total > before);
     CHECK(s->checkpoints_total - before < 20);
     starved = 0;
-    copies_hang = false;
+    snapshots_hang = false;
     end();
 }
 
@@ -410,7 +412,7 @@ CHECK_MAIN
     RUN(K1_a_snapshot_is_the_durable_checkpoint);
     RUN(K1_a_checkpoint_that_is_not_durable_is_no_snapshot);
     RUN(K2_a_receiver_that_comes_back_quickly_leaves_little_behind);
-    RUN(K2_a_copy_goes_on_where_its_connection_broke);
+    RUN(K2_a_snapshot_goes_on_where_its_connection_broke);
     RUN(K4_a_repair_outside_the_log_is_not_taken);
     RUN(a_replica_without_its_state_gives_up_its_log_and_votes_on);
     RUN(a_replica_without_its_state_keeps_what_another_one_lacks);

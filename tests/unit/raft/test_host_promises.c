@@ -96,7 +96,7 @@ static void a_vote_is_told_when_it_is_on_disk_also_in_a_term_that_is_known(void)
     end();
 }
 
-/* Right after a start the library knows only the last checkpoint that its log names, and the store
+/* Right after a start the library knows only the last checkpoint that its log names, and the db
  * may have a newer one. */
 static void no_leader_replaces_what_is_applied(void)
 {

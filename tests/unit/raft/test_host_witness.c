@@ -27,7 +27,7 @@ static uint32_t begin_with_witness(void)
 static void end_with_witness(void)
 {
     witness = starved = 0;
-    copies_hang = false;
+    snapshots_hang = false;
     end();
 }
 
@@ -119,12 +119,12 @@ static void a_site_is_lost_while_the_other_one_gets_no_entries(void)
     end_with_witness();
 }
 
-static void a_site_is_lost_while_the_other_one_installs_its_copy(void)
+static void a_site_is_lost_while_the_other_one_installs_its_snapshot(void)
 {
     uint32_t lost = begin_with_witness(), survivor = WITNESS - lost;
     stop(survivor);
     write_until_the_log_was_cut(600);
-    copies_hang = true;
+    snapshots_hang = true;
     start(survivor);
     run(2000);
     CHECK_EQ(view_of(survivor).state, SHARD_INSTALLING);
@@ -135,11 +135,11 @@ static void a_site_is_lost_while_the_other_one_installs_its_copy(void)
     end_with_witness();
 }
 
-/* Its last checkpoint and its log are the only other copy: the witness counts on them, and cuts. */
+/* Its last checkpoint and its log are all that is left: the witness counts on them, and cuts. */
 static void a_site_is_lost_after_the_state_of_the_other_one(void)
 {
     uint32_t lost = begin_with_witness(), survivor = WITNESS - lost;
-    copies_hang = true;
+    snapshots_hang = true;
     shard_lose_environment(host_find_shard(nodes[survivor].host, SHARD), STATUS_IO);
     write_until_the_log_was_cut(200);
     uint64_t sum = nodes[lost].toy.sum, index = view_of(lost).applied_index;
@@ -255,7 +255,7 @@ CHECK_MAIN
     RUN(an_answer_waits_for_the_second_site_and_says_what_it_got);
     RUN(a_site_is_lost_while_the_other_one_is_away);
     RUN(a_site_is_lost_while_the_other_one_gets_no_entries);
-    RUN(a_site_is_lost_while_the_other_one_installs_its_copy);
+    RUN(a_site_is_lost_while_the_other_one_installs_its_snapshot);
     RUN(a_site_is_lost_after_the_state_of_the_other_one);
     RUN(a_witness_that_starts_again_still_has_it);
     RUN(a_witness_lets_go_when_the_other_site_is_level);

@@ -9,7 +9,7 @@ static const struct message_envelope envelope = {
     .shard = 7,
     .epoch = {.number = 3, .id = UINT64_C(0xfeedfacecafebeef)},
     .keep = {41, 40, 39},
-    .copying = 38,
+    .fetching = 38,
     .log_full = true,
     .fitness = FITNESS_QUIET,
     .time_ms = 43};
@@ -46,7 +46,7 @@ static enum status round_trip(const struct engine_message *m, struct message_in 
         CHECK_EQ(env.keep.safe, append ? 40 : 0);
         CHECK_EQ(env.keep.reached, append ? 39 : 0);
         CHECK(env.log_full);
-        CHECK_EQ(env.copying, m->kind == MESSAGE_APPEND_RESULT ? 38 : 0);
+        CHECK_EQ(env.fetching, m->kind == MESSAGE_APPEND_RESULT ? 38 : 0);
         CHECK_EQ(env.time_ms, append ? 43 : 0);
         CHECK_EQ(out_in->message.kind, m->kind);
         CHECK_EQ(out_in->message.from, m->from);

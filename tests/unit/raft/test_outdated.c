@@ -1,6 +1,6 @@
 /* A replica whose release does not understand what the log holds (proto/level.h): it votes, keeps
  * its
- * store as it is, and goes on after the upgrade. With the toy state machine of host_world.h. */
+ * db as it is, and goes on after the upgrade. With the toy state machine of host_world.h. */
 #include "tests/unit/raft/host_world.h"
 
 static struct shard *shard_of(uint32_t node)
@@ -26,7 +26,7 @@ static void upgrade(uint32_t node)
     check_equal();
 }
 
-static void it_keeps_its_store_and_goes_on_after_the_upgrade(void)
+static void it_keeps_its_db_and_goes_on_after_the_upgrade(void)
 {
     begin();
     write_some(20);
@@ -60,7 +60,7 @@ static void without_the_key_of_the_log_it_waits_too(void)
     end();
 }
 
-static void a_store_of_a_later_level_is_kept_too(void)
+static void a_db_of_a_later_level_is_kept_too(void)
 {
     begin();
     write_some(20);
@@ -92,7 +92,8 @@ static void it_hands_leadership_over(void)
     end();
 }
 
-/* Without that the others could not cut their logs, or it would take a copy that it can't read. */
+/* Without that the others could not cut their logs, or it would take a snapshot that it can't
+ * read. */
 static void left_behind_by_the_log_it_waits_for_the_upgrade(void)
 {
     begin();
@@ -115,9 +116,9 @@ static void left_behind_by_the_log_it_waits_for_the_upgrade(void)
 
 CHECK_MAIN
 {
-    RUN(it_keeps_its_store_and_goes_on_after_the_upgrade);
+    RUN(it_keeps_its_db_and_goes_on_after_the_upgrade);
     RUN(without_the_key_of_the_log_it_waits_too);
-    RUN(a_store_of_a_later_level_is_kept_too);
+    RUN(a_db_of_a_later_level_is_kept_too);
     RUN(it_hands_leadership_over);
     RUN(left_behind_by_the_log_it_waits_for_the_upgrade);
 }

@@ -74,7 +74,7 @@ static void clients_share_by_cost(void)
 }
 
 /* It has one command under way at a time, and never one that waits behind another. */
-static void one_who_waits_for_each_answer_gets_no_more_than_its_share(void)
+static void one_who_waits_for_each_answer_gets_no_more_than_its_allowance(void)
 {
     uint64_t got[2] = {0, 0};
     begin();
@@ -130,7 +130,7 @@ CHECK_MAIN
     RUN(the_commands_of_one_client_stay_in_order);
     RUN(a_cheap_command_passes_all_dear_ones_of_others);
     RUN(clients_share_by_cost);
-    RUN(one_who_waits_for_each_answer_gets_no_more_than_its_share);
+    RUN(one_who_waits_for_each_answer_gets_no_more_than_its_allowance);
     RUN(a_dear_command_has_its_turn_among_any_number_of_clients);
     RUN(what_no_longer_waits_leaves_the_others_as_they_were);
 }

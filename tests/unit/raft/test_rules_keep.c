@@ -41,14 +41,14 @@ static void what_is_not_committed_is_not_safe(void)
     CHECK_EQ(keep_levels(v, 3, 850).safe, 850);
 }
 
-static void a_copy_under_way_counts_at_its_index(void)
+static void a_snapshot_under_way_counts_at_its_index(void)
 {
     struct keep_voter v[] = {data("a", 900), data("b", 300), data("c", 900)};
-    v[1].copying = 700;
+    v[1].fetching = 700;
     CHECK_EQ(keep_levels(v, 3, 900).lowest, 700);
     CHECK_EQ(keep_levels(v, 3, 900).reached, 700);
     struct keep_voter with_witness[] = {v[0], v[1], no_state(900)};
-    CHECK_EQ(keep_levels(with_witness, 3, 900).safe, 300); /* the copy may never be whole */
+    CHECK_EQ(keep_levels(with_witness, 3, 900).safe, 300); /* the snapshot may never be whole */
 }
 
 static void a_voter_without_contact_is_not_reached(void)
@@ -105,17 +105,17 @@ static void a_replica_without_its_state_gives_up_only_what_is_safe(void)
     CHECK_EQ(keep_lost(&v), 700);
     v.safe = 950; /* what is above its own commit index may be replaced yet */
     CHECK_EQ(keep_lost(&v), 900);
-    v.safe = 0; /* not known: perhaps the only copy */
+    v.safe = 0; /* not known: perhaps only this log has them */
     CHECK_EQ(keep_lost(&v), 0);
 }
 
-static void its_log_goes_on_from_a_copy_under_way(void)
+static void its_log_goes_on_from_a_snapshot_under_way(void)
 {
-    struct keep_lost v = {.index = 900, .safe = 900, .copying = 500, .held_bytes = 1001};
+    struct keep_lost v = {.index = 900, .safe = 900, .fetching = 500, .held_bytes = 1001};
     v.limit_bytes = 1000;
-    v.copy_held_bytes = v.copy_limit_bytes = 3000;
+    v.snapshot_held_bytes = v.snapshot_limit_bytes = 3000;
     CHECK_EQ(keep_lost(&v), 500);
-    v.copy_held_bytes = 3001; /* the copy takes too long */
+    v.snapshot_held_bytes = 3001; /* the snapshot takes too long */
     CHECK_EQ(keep_lost(&v), 900);
 }
 
@@ -124,11 +124,11 @@ CHECK_MAIN
     RUN(an_entry_is_safe_when_every_data_site_has_it);
     RUN(an_entry_is_safe_when_no_minority_can_take_it);
     RUN(what_is_not_committed_is_not_safe);
-    RUN(a_copy_under_way_counts_at_its_index);
+    RUN(a_snapshot_under_way_counts_at_its_index);
     RUN(a_voter_without_contact_is_not_reached);
     RUN(a_witness_cuts_in_steps_when_its_log_is_full);
     RUN(a_witness_that_protects_is_full_and_cuts_nothing_more);
     RUN(a_data_replica_keeps_what_is_reached_while_there_is_room);
     RUN(a_replica_without_its_state_gives_up_only_what_is_safe);
-    RUN(its_log_goes_on_from_a_copy_under_way);
+    RUN(its_log_goes_on_from_a_snapshot_under_way);
 }

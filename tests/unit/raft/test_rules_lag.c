@@ -1,4 +1,4 @@
-/* Tests the lag of a copy: its trend from a bounded series, when it crosses its limit, and how
+/* Tests the lag of a replica: its trend from a bounded series, when it crosses its limit, and how
  * severe that is. */
 #include "raft/rules/lag.h"
 

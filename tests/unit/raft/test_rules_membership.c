@@ -5,25 +5,25 @@
 #include "raft/rules/membership.h"
 #include "tests/lib/check.h"
 
-/* Four letters a replica: its site, its seat and the wanted one (-, s, v), and its pace (0 to 3).
- * The first one leads. Returns the replica's number and its next seat. */
+/* Four letters a replica: its site, its role and the wanted one (-, s, v), and its pace (0 to 3).
+ * The first one leads. Returns the replica's number and its next role. */
 static const char *step(const char *shard)
 {
-    static const char seats[] = "-sv";
+    static const char roles[] = "-sv";
     static char said[3];
     struct membership_replica r[8];
     char sites[8][2] = {{0}};
     unsigned n = (unsigned)(strlen(shard) + 1) / 5;
-    enum seat seat = SEAT_NONE;
+    enum membership_role role = MEMBERSHIP_NONE;
     for (unsigned i = 0; i < n; i++, shard += i < n ? 5 : 0) {
         sites[i][0] = shard[0];
-        r[i] = (struct membership_replica){(enum seat)(strchr(seats, shard[1]) - seats),
-                                           (enum seat)(strchr(seats, shard[2]) - seats),
+        r[i] = (struct membership_replica){(enum membership_role)(strchr(roles, shard[1]) - roles),
+                                           (enum membership_role)(strchr(roles, shard[2]) - roles),
                                            (enum pace)(shard[3] - '0'), i == 0, sites[i]};
     }
-    int at = membership_plan(r, n, &seat);
+    int at = membership_plan(r, n, &role);
     said[0] = (char)('0' + at);
-    said[1] = seats[seat];
+    said[1] = roles[role];
     return at < 0 ? "" : said;
 }
 #define CHECK_STEP(shard, wanted) CHECK(strcmp(step(shard), wanted) == 0)

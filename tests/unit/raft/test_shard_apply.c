@@ -215,7 +215,7 @@ static void an_environment_whose_owed_commit_fails_is_replaced(void)
     struct toy *t = &nodes[l].toy;
     settle();
     t->commit_status = t->begin_status = STATUS_NO_SPACE;
-    write_some(1); /* answered: it is in the log of a majority, and comes back with the copy */
+    write_some(1); /* answered: it is in the log of a majority, and comes back with the snapshot */
     uint64_t applied = applier_of(l)->applied;
     struct shard_read read = {.deadline_ms = now_ms + 5000, .done = on_read};
     answered = 0;
@@ -278,7 +278,7 @@ static void check_stopped(uint32_t node, uint64_t index)
     CHECK_EQ(s->installs_total, 0);
 }
 
-/* Every copy would fail at it again: none is fetched, and what came before is served. */
+/* Every replica would fail at it again: none is fetched, and what came before is served. */
 static void replicas_stop_before_an_entry_that_nobody_can_apply(void)
 {
     begin();
@@ -307,15 +307,15 @@ static void replicas_stop_before_an_entry_that_nobody_can_apply(void)
     CHECK_EQ(answered, 1);
     CHECK_EQ(local.status, OK);
 
-    /* One of them can, after a restart with another build: the others go on from its copy. */
-    uint32_t mended = wait_leader() % NODES + 1;
-    stop(mended);
-    nodes[mended].toy.poison[0] = 0;
-    start(mended);
+    /* One of them can, after a restart with another build: the others go on from its snapshot. */
+    uint32_t repaired = wait_leader() % NODES + 1;
+    stop(repaired);
+    nodes[repaired].toy.poison[0] = 0;
+    start(repaired);
     run(30000);
     for (uint32_t i = 1; i <= NODES; i++) {
         CHECK_EQ(shard_of(i)->state, SHARD_RUNNING);
-        CHECK_EQ(shard_of(i)->installs_total, i == mended ? 0 : 1);
+        CHECK_EQ(shard_of(i)->installs_total, i == repaired ? 0 : 1);
     }
     write_some(5);
     check_equal();
@@ -323,7 +323,7 @@ static void replicas_stop_before_an_entry_that_nobody_can_apply(void)
 }
 
 /* The entry was good: only this replica's rows were not. */
-static void a_replica_that_alone_fails_at_an_entry_gets_a_copy_from_beyond_it(void)
+static void a_replica_that_alone_fails_at_an_entry_gets_a_snapshot_from_beyond_it(void)
 {
     begin();
     write_some(20);
@@ -343,7 +343,7 @@ CHECK_MAIN
 {
     RUN(what_falls_due_is_known_whoever_committed_it);
     RUN(replicas_stop_before_an_entry_that_nobody_can_apply);
-    RUN(a_replica_that_alone_fails_at_an_entry_gets_a_copy_from_beyond_it);
+    RUN(a_replica_that_alone_fails_at_an_entry_gets_a_snapshot_from_beyond_it);
     RUN(a_commit_that_finds_no_space_is_owed);
     RUN(nothing_new_is_applied_while_a_commit_is_owed);
     RUN(a_checkpoint_pays_a_commit_that_is_owed);

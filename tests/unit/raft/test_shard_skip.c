@@ -246,7 +246,7 @@ static void one_applied_it(bool durable)
     uint64_t index = poison();
     uint32_t able = leader() % NODES + 1;
     nodes[able].toy.poison[0] = 0;
-    copies_hang = true; /* or the others go on from its copy */
+    snapshots_hang = true; /* or the others go on from its snapshot */
     nodes[able].toy.begin_status = durable ? OK : STATUS_NO_SPACE;
     submit_one(leader());
     for (int i = 0; i < 3000 && (nodes[able].toy.position.index < index ||
@@ -258,7 +258,7 @@ static void one_applied_it(bool durable)
     CHECK_EQ(nodes[able].toy.durable.index >= index, durable);
     nodes[able].up = false; /* as a suspended machine */
     run(100);
-    copies_hang = false;
+    snapshots_hang = false;
     wait_all(SHARD_STOPPED);
     skip(index);
     wait_all(SHARD_RUNNING);
@@ -273,7 +273,7 @@ static void one_applied_it(bool durable)
     check_goes_on();
 }
 
-static void a_replica_that_applied_it_takes_a_copy(void)
+static void a_replica_that_applied_it_takes_a_snapshot(void)
 {
     one_applied_it(true);
 }
@@ -293,6 +293,6 @@ CHECK_MAIN
     RUN(all_nodes_end_between_the_entry_and_the_next_checkpoint);
     RUN(a_replica_that_was_away_and_fails_at_it);
     RUN(a_replica_that_was_away_and_could_apply_it);
-    RUN(a_replica_that_applied_it_takes_a_copy);
+    RUN(a_replica_that_applied_it_takes_a_snapshot);
     RUN(a_replica_that_applied_it_after_its_checkpoint_goes_back_to_that);
 }

@@ -60,7 +60,7 @@ static void life_open(struct life *l)
     const char *id = "";
     struct error e = {0};
     memset(&o.cluster, 1, sizeof(o.cluster));
-    memset(&o.founding, 2, sizeof(o.founding));
+    memset(&o.bootstrap_id, 2, sizeof(o.bootstrap_id));
     l->open = data_directory_open(&l->d, &o, &id, &e) == OK;
     if (crash_fs_is_cut(l->fs)) {
         return;
@@ -86,7 +86,7 @@ static void life_save(struct life *l)
     enum status saved = STATUS_BUSY;
     unsigned born = (unsigned)random_below(&l->random, 8),
              seen = 1 + (unsigned)random_below(&l->random, 3);
-    l->d.founded = true;
+    l->d.bootstrapped = true;
     l->d.born[born] = true;
     l->d.acquainted[seen] = true;
     l->d.saved = on_saved;

@@ -1,5 +1,5 @@
 /* Builds commands from the descriptor of mq.Command, so that tests cover a new command or field
- * without a change here. Each command starts valid: the store knows its names, tokens and cursors.
+ * without a change here. Each command starts valid: the db knows its names, tokens and cursors.
  * The maker then replaces some numbers by values at which sums wrap and signs flip.
  *
  *     maker_init(&m, seed);
@@ -14,7 +14,7 @@
 
 #include "storage/arena.h"
 #include "storage/record_queue.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 #define MAKER_TOLD     24u
 #define MAKER_SESSIONS 4u

@@ -11,7 +11,7 @@
 #define MQ_TESTS_QUEUE_RIG_H
 
 #include "storage/record_queue.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 #define QUEUE_HOST     "queue/mx1"
 #define QUEUE_INSTANCE "postfix"

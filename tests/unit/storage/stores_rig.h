@@ -1,10 +1,10 @@
-/* Several stores of ada's mailbox 1, on top of store_rig.h: which site is whose, a lease at a site,
+/* Several stores of ada's mailbox 1, on top of db_rig.h: which site is whose, a lease at a site,
  * a short report, and a count of all rows. */
 #ifndef MQ_TESTS_STORES_RIG_H
 #define MQ_TESTS_STORES_RIG_H
 
-#include "storage/store_state.h"
-#include "tests/unit/storage/store_rig.h"
+#include "storage/db_state.h"
+#include "tests/unit/storage/db_rig.h"
 
 __attribute__((unused)) static void owner_at(struct rig *r, const char *user, const char *home)
 {
@@ -62,11 +62,11 @@ __attribute__((unused)) static enum status store_forget(struct rig *r, const cha
 /* As many as are due. */
 __attribute__((unused)) static unsigned ticks_until_done(struct rig *r)
 {
-    struct store_due due;
+    struct db_due due;
     unsigned ticks = 0;
     do {
         CHECK_OK(rig_tick(r));
-        CHECK_OK(store_commit(r->store, &due));
+        CHECK_OK(db_commit(r->db, &due));
         ticks++;
     } while (due.due_ms != 0 && due.due_ms <= due.time_ms && ticks < 1000);
     return ticks;
@@ -139,7 +139,7 @@ __attribute__((unused)) static void check_rows(struct rig *r)
     struct bytes key, value;
     struct mailbox_row m;
     rig_commit(r);
-    CHECK_OK(env_begin_read(r->store->env, &txn));
+    CHECK_OK(env_begin_read(r->db->env, &txn));
     CHECK_OK(env_cursor_open(txn, TABLE_MAILBOX, &rows));
     enum status s = env_cursor_seek(rows, (struct bytes){NULL, 0}, &key, &value);
     for (; s == OK; s = env_cursor_next(rows, &key, &value)) {

@@ -1,32 +1,31 @@
 /* Commands other than reports: users, leases, dictionary, sessions, ticks, limits. */
 #include "proto/tls.h"
 #include "storage/apply.h"
-#include "storage/apply_share.h"
-#include "storage/store_state.h"
-#include "tests/unit/storage/store_rig.h"
+#include "storage/apply_allowance.h"
+#include "storage/db_state.h"
+#include "tests/unit/storage/db_rig.h"
 
-static Mq__Command founding_of(Mq__Founding *f, Mq__FoundingShard *shards,
-                               Mq__FoundingShard **shard_list, Mq__FoundingNode *node,
-                               Mq__FoundingNode **node_list, uint8_t *id)
+static Mq__Command layout_of(Mq__Layout *f, Mq__LayoutShard *shards, Mq__LayoutShard **shard_list,
+                             Mq__LayoutNode *node, Mq__LayoutNode **node_list, uint8_t *id)
 {
     Mq__Command c = MQ__COMMAND__INIT;
-    mq__founding__init(f);
-    mq__founding_node__init(node);
+    mq__layout__init(f);
+    mq__layout_node__init(node);
     node->node = 1;
     node_list[0] = node;
     for (uint32_t i = 0; i < 2; i++) {
-        mq__founding_shard__init(&shards[i]);
+        mq__layout_shard__init(&shards[i]);
         shards[i].shard = i;
         shard_list[i] = &shards[i];
     }
     f->cluster_id = (ProtobufCBinaryData){16, id};
-    f->founding_id = (ProtobufCBinaryData){16, id};
+    f->bootstrap_id = (ProtobufCBinaryData){16, id};
     f->n_nodes = 1;
     f->nodes = node_list;
     f->n_shards = 2;
     f->shards = shard_list;
-    c.body_case = MQ__COMMAND__BODY_FOUNDING;
-    c.founding = f;
+    c.body_case = MQ__COMMAND__BODY_LAYOUT;
+    c.layout = f;
     return c;
 }
 
@@ -41,19 +40,19 @@ static enum status assign(struct rig *r, const char *user, uint32_t shard, uint3
     return rig_run(r, &c);
 }
 
-static void the_directory_is_founded_once_and_assigns_users_to_its_shards(void)
+static void the_directory_is_bootstrapped_once_and_assigns_users_to_its_shards(void)
 {
     struct rig r;
-    Mq__Founding f;
-    Mq__FoundingShard shards[2];
-    Mq__FoundingShard *shard_list[2];
-    Mq__FoundingNode node;
-    Mq__FoundingNode *node_list[1];
+    Mq__Layout f;
+    Mq__LayoutShard shards[2];
+    Mq__LayoutShard *shard_list[2];
+    Mq__LayoutNode node;
+    Mq__LayoutNode *node_list[1];
     uint8_t id[16] = {1};
     enum status s;
     rig_open(&r, SHARD_DIRECTORY);
     CHECK_EQ(assign(&r, "ada", 1, 0), STATUS_NOT_FOUND);
-    Mq__Command c = founding_of(&f, shards, shard_list, &node, node_list, id);
+    Mq__Command c = layout_of(&f, shards, shard_list, &node, node_list, id);
     CHECK_OK(rig_run(&r, &c));
     CHECK_OK(rig_run(&r, &c));
     id[0] = 2;
@@ -81,10 +80,10 @@ static void the_directory_is_founded_once_and_assigns_users_to_its_shards(void)
     CHECK_STR_EQ(result->users[0]->name, "bob");
     CHECK(!result->users[0]->owner_applied);
     mq__query_result__free_unpacked(result, NULL);
-    RIG_QUERY(qf, FOUNDING, founding, Mq__QueryFounding, MQ__QUERY_FOUNDING__INIT);
+    RIG_QUERY(qf, LAYOUT, layout, Mq__QueryLayout, MQ__QUERY_LAYOUT__INIT);
     result = rig_query(&r, &qf, &s);
     CHECK_OK(s);
-    CHECK_EQ(result->founding->n_shards, 2);
+    CHECK_EQ(result->layout->n_shards, 2);
     mq__query_result__free_unpacked(result, NULL);
     rig_check_digest(&r);
     rig_close(&r);
@@ -95,24 +94,24 @@ static void use_up_users(struct rig *r)
 {
     struct bytes name = {(const uint8_t *)r->author, strlen(r->author)};
     struct apply a = {.author = {TLS_HOST, name, {NULL, 0}}};
-    struct share_row row = {.used = USERS_BY_HOST_MAX};
-    uint8_t bytes[SHARE_ROW_BYTES_MAX];
-    struct key k = key_share(SHARE_USERS, 0, share_taker(&a));
-    rows_put(&r->store->rows, TABLE_SHARE, &k,
-             (struct bytes){bytes, share_row_encode(&row, bytes)});
+    struct allowance_row row = {.used = USERS_BY_HOST_MAX};
+    uint8_t bytes[ALLOWANCE_ROW_BYTES_MAX];
+    struct key k = key_allowance(ALLOWANCE_USERS, 0, allowance_taker(&a));
+    rows_put(&r->db->rows, TABLE_ALLOWANCE, &k,
+             (struct bytes){bytes, allowance_row_encode(&row, bytes)});
 }
 
 static void one_mail_host_cannot_invent_users_without_end(void)
 {
     struct rig r;
-    Mq__Founding f;
-    Mq__FoundingShard shards[2];
-    Mq__FoundingShard *shard_list[2];
-    Mq__FoundingNode node;
-    Mq__FoundingNode *node_list[1];
+    Mq__Layout f;
+    Mq__LayoutShard shards[2];
+    Mq__LayoutShard *shard_list[2];
+    Mq__LayoutNode node;
+    Mq__LayoutNode *node_list[1];
     uint8_t id[16] = {1};
     rig_open(&r, SHARD_DIRECTORY);
-    Mq__Command c = founding_of(&f, shards, shard_list, &node, node_list, id);
+    Mq__Command c = layout_of(&f, shards, shard_list, &node, node_list, id);
     CHECK_OK(rig_run(&r, &c));
     r.author_kind = TLS_HOST;
     CHECK_OK(assign(&r, "ada", 1, 0));
@@ -230,13 +229,13 @@ static void who_renewed_a_lease_reports_beyond_its_first_end(void)
 static void leases_and_entries_fall_due_by_tick(void)
 {
     struct rig r;
-    struct store_due due;
+    struct db_due due;
     enum status s;
     rig_open(&r, 1);
     CHECK_OK(rig_owner(&r, "ada"));
     CHECK_OK(rig_lease(&r, "ada", "s", "one", 5000));
     CHECK_OK(rig_dict_op(&r, MQ__DICT_OP__KIND__SET, "ada", "k", "v", 0, false, 3000));
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.time_ms, r.time_ms);
     CHECK_EQ(due.due_ms, r.time_ms + 3000);
     r.time_ms += 2999;
@@ -253,11 +252,11 @@ static void leases_and_entries_fall_due_by_tick(void)
     CHECK_EQ(rig_dict_op(&r, MQ__DICT_OP__KIND__INCREMENT, "ada", "k", NULL, 1, false, 0),
              STATUS_CONFLICT);
     CHECK_OK(rig_tick(&r));
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.due_ms, 1000000 + 5000);
     r.time_ms += 2000;
     CHECK_OK(rig_tick(&r));
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.due_ms, 0);
     rig_check_digest(&r);
     rig_close(&r);
@@ -266,13 +265,13 @@ static void leases_and_entries_fall_due_by_tick(void)
 static void time_never_goes_back(void)
 {
     struct rig r;
-    struct store_due due;
+    struct db_due due;
     rig_open(&r, 1);
     r.time_ms = 5000;
     CHECK_OK(rig_set(&r, "", "a", "1"));
     r.time_ms = 4000;
     CHECK_OK(rig_dict_op(&r, MQ__DICT_OP__KIND__SET, "", "b", "1", 0, false, 100));
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.time_ms, 5000);
     CHECK_EQ(due.due_ms, 5100);
     rig_close(&r);
@@ -416,10 +415,10 @@ static void poison_is_refused_and_changes_nothing_else(void)
     CHECK_OK(rig_apply_block(&r, block));
     CHECK_EQ(r.status, STATUS_MALFORMED);
     CHECK_OK(rig_apply_block(&r, block_copy("no batch at all", 15)));
-    struct store_entry barrier = {++r.index, 2, NULL};
-    CHECK_OK(store_apply(r.store, &barrier, 1, NULL, NULL));
-    CHECK_EQ(store_position(r.store).index, 3);
-    CHECK_EQ(store_position(r.store).term, 2);
+    struct db_entry barrier = {++r.index, 2, NULL};
+    CHECK_OK(db_apply(r.db, &barrier, 1, NULL, NULL));
+    CHECK_EQ(db_position(r.db).index, 3);
+    CHECK_EQ(db_position(r.db).term, 2);
     RIG_COMMAND(empty, TICK, tick, Mq__Tick, MQ__TICK__INIT);
     empty.body_case = MQ__COMMAND__BODY__NOT_SET;
     (void)empty_tick;
@@ -569,7 +568,7 @@ static void nobody_uses_or_closes_another_s_session(void)
 static void a_session_ends_an_hour_after_its_last_command(void)
 {
     struct rig r;
-    struct store_due due;
+    struct db_due due;
     rig_open(&r, 1);
     session(&r);
     r.time_ms += 1800 * 1000;
@@ -578,7 +577,7 @@ static void a_session_ends_an_hour_after_its_last_command(void)
     struct token kept = r.session;
     r.session = (struct token){0, 0};
     CHECK_OK(rig_tick(&r)); /* it was used meanwhile: due later */
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.due_ms, 1000000 + 1800 * 1000 + 3600 * 1000);
     r.session = kept;
     CHECK_OK(increment(&r, 2));
@@ -587,14 +586,14 @@ static void a_session_ends_an_hour_after_its_last_command(void)
     r.session = (struct token){0, 0};
     CHECK_OK(rig_tick(&r));
     CHECK_OK(rig_tick(&r));
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.due_ms, 0);
     session(&r);
     CHECK_OK(increment(&r, 1));
     CHECK_OK(close_session(&r));
     CHECK_EQ(close_session(&r), STATUS_NO_SESSION);
     CHECK_EQ(increment(&r, 2), STATUS_NO_SESSION);
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.due_ms, 0);
     r.session.epoch = 2;
     CHECK_EQ(increment(&r, 2), STATUS_NO_SESSION);
@@ -624,10 +623,10 @@ static void one_certificate_has_half_of_the_sessions(void)
     CHECK_OK(rig_run(&r, &c));
     r.time_ms += SESSION_TTL_MS;
     uint32_t ticks = 0;
-    struct store_due due;
+    struct db_due due;
     do {
         CHECK_OK(rig_tick(&r));
-        CHECK_OK(store_commit(r.store, &due));
+        CHECK_OK(db_commit(r.db, &due));
         ticks++;
     } while (due.due_ms != 0 && due.due_ms <= due.time_ms);
     CHECK(ticks > SESSIONS_MAX / 200); /* each of them bounded */
@@ -726,7 +725,7 @@ static void a_command_that_unfolds_to_nearly_the_limit_stops_no_replica(void)
 
 CHECK_MAIN
 {
-    RUN(the_directory_is_founded_once_and_assigns_users_to_its_shards);
+    RUN(the_directory_is_bootstrapped_once_and_assigns_users_to_its_shards);
     RUN(one_mail_host_cannot_invent_users_without_end);
     RUN(a_user_of_another_shard_is_refused_as_moved);
     RUN(one_holder_has_the_lease_and_a_stale_token_is_refused);

@@ -5,7 +5,7 @@
  * First every number of every command with each boundary value, sent twice and with its opposites
  * (each switch turned, all lists
  * empty). Then random commands made of such values; MQ_COMMANDS=N for more than the usual ones, as
- * docs/proof.sh core/boundaries does. */
+ * ./test.sh --full core/boundaries does. */
 #include "tests/unit/storage/command_maker.h"
 
 #define REPLICAS      3u
@@ -20,7 +20,7 @@ static struct {
     struct batch_builder batch;
     struct place *places[BATCH_MAX]; /* of the commands in it */
     const ProtobufCFieldDescriptor *kinds[BATCH_MAX];
-    struct store_entry entries[ENTRIES_MAX];
+    struct db_entry entries[ENTRIES_MAX];
     uint32_t entries_n;
     uint64_t time_ms, commands, applied;
 } world;
@@ -56,9 +56,9 @@ static void setup(uint64_t seed)
 
 /* ---- replicas ---- */
 
-static void apply_some(struct rig *r, uint32_t from, uint32_t n, const struct store_sink *sink)
+static void apply_some(struct rig *r, uint32_t from, uint32_t n, const struct db_sink *sink)
 {
-    CHECK_OK(store_apply(r->store, world.entries + from, n, sink, NULL));
+    CHECK_OK(db_apply(r->db, world.entries + from, n, sink, NULL));
     r->index += n;
 }
 
@@ -80,13 +80,13 @@ static void end_round(void)
 {
     catch_up(&world.rigs[1]);
     catch_up(&world.rigs[2]);
-    store_close(world.rigs[2].store);
+    db_close(world.rigs[2].db);
     rig_start(&world.rigs[2]);
     catch_up(&world.rigs[2]);
-    struct digest wanted = store_position(world.rigs[0].store).digest;
+    struct digest wanted = db_position(world.rigs[0].db).digest;
     for (uint32_t i = 0; i < REPLICAS; i++) {
-        CHECK_EQ(store_position(world.rigs[i].store).index, world.rigs[0].index);
-        CHECK(digest_equal(store_position(world.rigs[i].store).digest, wanted));
+        CHECK_EQ(db_position(world.rigs[i].db).index, world.rigs[0].index);
+        CHECK(digest_equal(db_position(world.rigs[i].db).digest, wanted));
         rig_checkpoint(&world.rigs[i]);
     }
     for (uint32_t i = 0; i < world.entries_n; i++) {
@@ -97,14 +97,14 @@ static void end_round(void)
 
 static void end_batch(void)
 {
-    struct store_sink sink = {on_answer, NULL};
+    struct db_sink sink = {on_answer, NULL};
     struct batch_header h = {.shard = SHARD_DIRECTORY,
                              .count = world.batch.count,
                              .level = 1,
                              .epoch = {1, 77, 0},
                              .time_ms = world.time_ms};
-    struct store_entry *e = &world.entries[world.entries_n];
-    *e = (struct store_entry){world.rigs[0].index + 1, 1, NULL};
+    struct db_entry *e = &world.entries[world.entries_n];
+    *e = (struct db_entry){world.rigs[0].index + 1, 1, NULL};
     CHECK_OK(batch_builder_finish(&world.batch, &h, &e->payload));
     apply_some(&world.rigs[0], world.entries_n++, 1, &sink);
     if (world.entries_n == ENTRIES_MAX) {
@@ -210,15 +210,16 @@ static void each_number_of_each_command_may_be_a_boundary(void)
 
 /* ---- at random ---- */
 
-/* A refusal of the lease or the owner is mended, so that most commands get deeper than that. */
+/* After a refusal the test renews the lease or the owner, so that most commands get deeper than
+ * that. */
 static const ProtobufCFieldDescriptor *next_kind(struct place *p)
 {
     struct random *r = &world.maker.random;
-    bool mend = random_below(r, 8) != 0;
-    if (mend && p->status == STATUS_STALE_TOKEN) {
+    bool repair = random_below(r, 8) != 0;
+    if (repair && p->status == STATUS_STALE_TOKEN) {
         return kind_of(MQ__COMMAND__BODY_LEASE_ACQUIRE);
     }
-    if (mend && p->status == STATUS_MOVED) {
+    if (repair && p->status == STATUS_MOVED) {
         return kind_of(MQ__COMMAND__BODY_OWNER);
     }
     const ProtobufCFieldDescriptor *kind =

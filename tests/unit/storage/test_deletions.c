@@ -306,7 +306,7 @@ static void an_unfinished_generation_of_the_store_that_goes_goes_with_it(void)
 static void a_big_mailbox_leaves_its_copy_in_bounded_steps(void)
 {
     struct two t;
-    struct store_due due;
+    struct db_due due;
     uint32_t ticks = 0;
     two_open(&t, "beijing");
     t.r.lease = t.home;
@@ -323,7 +323,7 @@ static void a_big_mailbox_leaves_its_copy_in_bounded_steps(void)
     CHECK_OK(report_deleted(&t.r, "home"));
     do {
         CHECK_OK(rig_tick(&t.r));
-        CHECK_OK(store_commit(t.r.store, &due));
+        CHECK_OK(db_commit(t.r.db, &due));
         ticks++;
     } while (due.due_ms == due.time_ms);
     CHECK_EQ(ticks, 4); /* 975 rows each */

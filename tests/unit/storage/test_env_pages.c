@@ -1,10 +1,10 @@
-/* Tests the check of a copy's pages when the disk or the memory fails, at each place where that can
- * happen. The status names the failure, and never says that the pages are wrong or right.
+/* Tests the check of a snapshot's pages when the disk or the memory fails, at each place where that
+ * can happen. The status names the failure, and never says that the pages are wrong or right.
  * test_hazards_k.c and tests/fuzz/fuzz_install.c cover wrong pages. */
 #include "storage/env.h"
 
 #include "tests/lib/scarce.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 /* A file that is read from memory, with one read that does not work. */
 static struct rig_pages pages;
@@ -58,7 +58,7 @@ static void pages_init(struct rig *r)
         rig_commit(r);
     }
     rig_checkpoint(r);
-    rig_copy(r, &pages);
+    rig_snapshot(r, &pages);
 }
 
 static void a_read_that_fails_is_told_as_what_it_was(void)
@@ -94,7 +94,7 @@ static void without_memory_it_is_no_memory_and_nothing_is_kept(void)
     scarce_fail_at(0);
 }
 
-/* ---- as a copy is installed ---- */
+/* ---- as a snapshot is installed ---- */
 
 static uint64_t disk_reads, disk_fail_at;
 
@@ -127,7 +127,7 @@ static void an_install_that_cannot_be_checked_leaves_nothing_and_can_be_done_aga
     r.options.disk = &disk;
     disk_fail_at = 100;
     CHECK_EQ(install(&r, &e), STATUS_IO);
-    CHECK(strstr(e.text, "the copy's pages can't be looked at: input/output error") != NULL);
+    CHECK(strstr(e.text, "the snapshot's pages can't be looked at: input/output error") != NULL);
     CHECK_EQ(access(r.directory, F_OK), -1);
     disk_fail_at = 0;
     CHECK_OK(install(&r, &e));

@@ -1,8 +1,8 @@
-/* Tests hazards K0, K2 and K3 at the store. The store starts exactly at the checkpoint whose
- * transaction was pinned. A copy matches the description from its source. An unfinished environment
- * does not count as one. docs/proof.d/cluster/hazards.sh takes each rule out and checks that these
- * tests fail. */
-#include "tests/unit/storage/store_rig.h"
+/* Tests hazards K0, K2 and K3 at the db. The db starts exactly at the checkpoint whose
+ * transaction was pinned. A snapshot matches the description from its source. An unfinished
+ * environment does not count as one. tests/system/cluster/hazards.sh takes each rule out and checks
+ * that these tests fail. */
+#include "tests/unit/storage/db_rig.h"
 
 static void rewrite(struct rig *r, unsigned rounds)
 {
@@ -22,10 +22,10 @@ static void rewrite(struct rig *r, unsigned rounds)
 /* Closes without a word, opens, and expects that state and those rows. */
 static void back_at(struct rig *r, uint64_t index, struct digest digest)
 {
-    store_close(r->store);
+    db_close(r->db);
     rig_start(r);
     CHECK_EQ(r->index, index);
-    CHECK(digest_equal(store_position(r->store).digest, digest));
+    CHECK(digest_equal(db_position(r->db).digest, digest));
     rig_check_digest(r);
 }
 
@@ -37,7 +37,7 @@ static void K0_a_start_is_the_pinned_checkpoint_however_much_was_written_since(v
         rewrite(&r, 200);
         rig_checkpoint(&r);
         uint64_t index = r.index;
-        struct digest digest = store_position(r.store).digest;
+        struct digest digest = db_position(r.db).digest;
         rewrite(&r, 400);
         rig_commit(&r);
         back_at(&r, index, digest);
@@ -53,17 +53,17 @@ static void K0_the_old_pin_stays_until_the_next_side_file_is_durable(void)
     rewrite(&r, 200);
     rig_checkpoint(&r);
     uint64_t index = r.index;
-    struct digest digest = store_position(r.store).digest;
+    struct digest digest = db_position(r.db).digest;
     rewrite(&r, 60);
-    CHECK_OK(checkpoint_begin(r.store, NULL, 0, &c));
+    CHECK_OK(checkpoint_begin(r.db, NULL, 0, &c));
     rewrite(&r, 400); /* the writer goes on, and the process dies before the side file is there */
     rig_commit(&r);
-    checkpoint_release(r.store, c, false);
+    checkpoint_release(r.db, c, false);
     back_at(&r, index, digest);
     rig_close(&r);
 }
 
-static void K2_a_copy_that_is_not_what_its_source_said_is_refused(void)
+static void K2_a_snapshot_that_is_not_what_its_source_said_is_refused(void)
 {
     struct rig r;
     struct rig_pages p;
@@ -72,7 +72,7 @@ static void K2_a_copy_that_is_not_what_its_source_said_is_refused(void)
     rig_open(&r, 1);
     rewrite(&r, 300);
     rig_checkpoint(&r);
-    rig_copy(&r, &p);
+    rig_snapshot(&r, &p);
     for (uint64_t at = 8192; at + 32 < p.size;
          at++) { /* inside a value, in every page that holds one: LMDB sees nothing odd */
         bool letter = p.data[at] >= 'a' && p.data[at] <= 'z';
@@ -91,7 +91,7 @@ static void K2_a_copy_that_is_not_what_its_source_said_is_refused(void)
 
 /* LMDB trusts what a page says about itself, and would read and write outside its map.
  * tests/fuzz/fuzz_install.c found this. */
-static void K2_a_copy_whose_pages_are_no_pages_is_refused_before_LMDB_looks(void)
+static void K2_a_snapshot_whose_pages_are_no_pages_is_refused_before_LMDB_looks(void)
 {
     static const size_t places[] = {0, 10, 12, 14, 16, 17}; /* number, kind, lower, upper, a node */
     struct rig r;
@@ -102,7 +102,7 @@ static void K2_a_copy_whose_pages_are_no_pages_is_refused_before_LMDB_looks(void
     rig_open(&r, 1);
     rewrite(&r, 300);
     rig_checkpoint(&r);
-    rig_copy(&r, &p);
+    rig_snapshot(&r, &p);
     rig_environment(&r, 2);
     for (uint64_t page = 8192; page < p.size; page += 4096) {
         uint8_t *at = p.data + page + places[page / 4096 % (sizeof(places) / sizeof(*places))];
@@ -122,7 +122,7 @@ static void K2_a_copy_whose_pages_are_no_pages_is_refused_before_LMDB_looks(void
 }
 
 /* Its lists of free pages have pages of their own, its trees have branches. */
-static void K2_a_large_copy_with_many_free_pages_is_taken(void)
+static void K2_a_large_snapshot_with_many_free_pages_is_taken(void)
 {
     struct rig r;
     struct rig_pages p;
@@ -140,7 +140,7 @@ static void K2_a_large_copy_with_many_free_pages_is_taken(void)
         rig_commit(&r);
     }
     rig_checkpoint(&r);
-    rig_copy(&r, &p);
+    rig_snapshot(&r, &p);
     rig_environment(&r, 2);
     CHECK_OK(install_begin(&r.options, &r.environment, &p.d, p.size, &i));
     CHECK_OK(install_write(i, 0, p.data, p.size));
@@ -155,32 +155,32 @@ static void K3_an_environment_is_there_when_it_is_whole_and_not_before(void)
     struct rig r;
     struct rig_pages p;
     struct install *i;
-    struct store *s;
+    struct db *s;
     struct checkpoint_descriptor d;
     struct error e = {0};
     rig_open(&r, 1);
     rewrite(&r, 300);
     rig_checkpoint(&r);
-    rig_copy(&r, &p);
+    rig_snapshot(&r, &p);
     rig_environment(&r, 2);
     CHECK_OK(install_begin(&r.options, &r.environment, &p.d, p.size, &i));
     for (uint64_t at = 0; at < p.size; at += 65536) { /* dead at any step of it */
-        CHECK(store_open(&r.options, &r.environment, &s, &d, &e) != OK);
+        CHECK(db_open(&r.options, &r.environment, &s, &d, &e) != OK);
         CHECK_OK(install_write(i, at, p.data + at, 65536 < p.size - at ? 65536 : p.size - at));
     }
-    CHECK(store_open(&r.options, &r.environment, &s, &d, &e) != OK);
+    CHECK(db_open(&r.options, &r.environment, &s, &d, &e) != OK);
     CHECK_OK(install_commit(i, &e));
-    CHECK_OK(store_open(&r.options, &r.environment, &s, &d, &e));
+    CHECK_OK(db_open(&r.options, &r.environment, &s, &d, &e));
     CHECK_EQ(d.index, p.d.index);
     checkpoint_descriptor_deinit(&d);
-    store_close(s);
+    db_close(s);
     rig_pages_deinit(&p);
     rig_environment(&r, 1);
     rig_close(&r);
 }
 
 /* A file never gets smaller, and what was deleted in it is room for new rows. */
-static void free_pages_inside_a_store_are_room(void)
+static void free_pages_inside_a_db_are_room(void)
 {
     static char value[3000];
     struct rig r;
@@ -197,7 +197,7 @@ static void free_pages_inside_a_store_are_room(void)
     }
     CHECK_OK(rig_set(&r, "", "a", "1"));
     rig_checkpoint(&r);
-    store_close(r.store);
+    db_close(r.db);
     r.options.map_bytes = 6u << 20;
     r.options.reserve_bytes = 3u << 20; /* there is less behind the pages in use */
     rig_start(&r);
@@ -211,9 +211,9 @@ CHECK_MAIN
 {
     RUN(K0_a_start_is_the_pinned_checkpoint_however_much_was_written_since);
     RUN(K0_the_old_pin_stays_until_the_next_side_file_is_durable);
-    RUN(K2_a_copy_that_is_not_what_its_source_said_is_refused);
-    RUN(K2_a_copy_whose_pages_are_no_pages_is_refused_before_LMDB_looks);
-    RUN(K2_a_large_copy_with_many_free_pages_is_taken);
+    RUN(K2_a_snapshot_that_is_not_what_its_source_said_is_refused);
+    RUN(K2_a_snapshot_whose_pages_are_no_pages_is_refused_before_LMDB_looks);
+    RUN(K2_a_large_snapshot_with_many_free_pages_is_taken);
     RUN(K3_an_environment_is_there_when_it_is_whole_and_not_before);
-    RUN(free_pages_inside_a_store_are_room);
+    RUN(free_pages_inside_a_db_are_room);
 }

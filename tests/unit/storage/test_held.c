@@ -138,7 +138,7 @@ static void a_folder_that_a_restore_has_replaced_is_no_longer_held(void)
     c_home_set.user = (char *)(uintptr_t) "ada";
     c_home_set.store = (char *)(uintptr_t) "bj";
     c_home_set.generation = 1;
-    c_home_set.mend = MEND_RESTORE;
+    c_home_set.repair = REPAIR_RESTORE;
     CHECK_OK(rig_run(&r, &c));
     CHECK_OK(report_box(&r, "bj", 2, 300, true));
     expect(&r, 710, 400, 310);
@@ -220,6 +220,28 @@ static void a_lost_folder_that_a_copy_has_stays_at_home_until_it_is_released(voi
     rig_close(&r);
 }
 
+static void a_report_of_the_copy_before_the_job_does_not_end_the_hold(void)
+{
+    struct rig r;
+    stand(&r);
+    struct token home = r.lease;
+    CHECK_OK(lease_at(&r, "ada", "sh", "shanghai"));
+    struct token copy = r.lease;
+    CHECK_OK(report_box(&r, "sh", 2, 700, false));
+    r.lease = home;
+    CHECK_OK(report_gone(&r, "bj", 2, true));
+    r.lease = copy;
+    CHECK_OK(report_box(&r, "sh", 2, 700, false));
+    ticks_until_done(&r);
+    rig_checkpoint(&r);
+    rig_restart(&r);
+    expect_folder(&r, 700, 3);
+    CHECK_OK(release(&r, 2));
+    ticks_until_done(&r);
+    expect_folder(&r, 0, 2);
+    rig_close(&r);
+}
+
 /* So that a feed learns of users who were deleted while it was away. */
 static void a_store_knows_whose_mail_it_has(void)
 {
@@ -288,6 +310,7 @@ CHECK_MAIN
     RUN(a_folder_that_a_restore_has_replaced_is_no_longer_held);
     RUN(a_release_takes_what_only_a_copy_has);
     RUN(a_lost_folder_that_a_copy_has_stays_at_home_until_it_is_released);
+    RUN(a_report_of_the_copy_before_the_job_does_not_end_the_hold);
     RUN(a_store_knows_whose_mail_it_has);
     RUN(a_release_goes_by_ticks_and_over_a_restart);
 }

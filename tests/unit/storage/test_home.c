@@ -205,24 +205,24 @@ static enum status rejoin(struct rig *r, const char *store, uint64_t generation)
     c_home_set.user = (char *)(uintptr_t) "ada";
     c_home_set.store = (char *)(uintptr_t)store;
     c_home_set.generation = generation;
-    c_home_set.mend = MEND_REPAIR;
+    c_home_set.repair = REPAIR_REJOIN;
     return rig_run(r, &c);
 }
 
-static enum status mended(struct rig *r, const char *store, uint64_t mend_ms)
+static enum status repaired(struct rig *r, const char *store, uint64_t repair_ms)
 {
     RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
     c_home_confirm.user = (char *)(uintptr_t) "ada";
     c_home_confirm.store = (char *)(uintptr_t)store;
     c_home_confirm.generation = 1;
-    c_home_confirm.mend_ms = mend_ms;
+    c_home_confirm.repair_ms = repair_ms;
     return rig_run(r, &c);
 }
 
 static bool rejoins(struct rig *r)
 {
     Mq__QueryResult *result = mailboxes(r);
-    bool yes = result->home->mend == MEND_REPAIR;
+    bool yes = result->home->repair == REPAIR_REJOIN;
     mq__query_result__free_unpacked(result, NULL);
     return yes;
 }
@@ -344,7 +344,7 @@ static void a_store_that_is_forgotten_is_no_next_home(void)
     rig_close(&r);
 }
 
-static void a_mend_lasts_until_its_home_confirms_it_or_another_order_comes(void)
+static void a_repair_lasts_until_its_home_confirms_it_or_another_order_comes(void)
 {
     struct rig r;
     open_two(&r);
@@ -357,10 +357,10 @@ static void a_mend_lasts_until_its_home_confirms_it_or_another_order_comes(void)
     CHECK_STR_EQ(home(&r), "home 1");
     rig_check_digest(&r);
     uint64_t ordered_ms = r.time_ms;
-    CHECK_EQ(mended(&r, "copy", ordered_ms), STATUS_CONFLICT);
-    CHECK_OK(mended(&r, "home", ordered_ms - 1));
+    CHECK_EQ(repaired(&r, "copy", ordered_ms), STATUS_CONFLICT);
+    CHECK_OK(repaired(&r, "home", ordered_ms - 1));
     CHECK(rejoins(&r));
-    CHECK_OK(mended(&r, "home", ordered_ms));
+    CHECK_OK(repaired(&r, "home", ordered_ms));
     CHECK(!rejoins(&r));
     CHECK_OK(rejoin(&r, "home", 1));
     CHECK_OK(set_home(&r, "home", 1, ""));
@@ -639,7 +639,7 @@ CHECK_MAIN
     RUN(a_plan_is_taken_back_and_a_late_confirmation_is_refused);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
     RUN(a_store_that_is_forgotten_is_no_next_home);
-    RUN(a_mend_lasts_until_its_home_confirms_it_or_another_order_comes);
+    RUN(a_repair_lasts_until_its_home_confirms_it_or_another_order_comes);
     RUN(the_record_remembers_who_took_a_message_away);
     RUN(the_store_to_which_a_home_copies_its_users_may_read_them);
     RUN(a_store_that_follows_may_have_another_message_under_a_uid);

@@ -198,7 +198,7 @@ static void only_the_holder_of_the_lease_reports(void)
 static void closed_items_have_a_stated_number_and_age(void)
 {
     struct rig r;
-    struct store_due due;
+    struct db_due due;
     char id[32];
     queue_stand(&r);
     uint64_t sweep_ms = 2000000, after_ms = 0;
@@ -225,7 +225,7 @@ static void closed_items_have_a_stated_number_and_age(void)
     unsigned ticks = 0;
     do {
         CHECK_OK(rig_tick(&r));
-        CHECK_OK(store_commit(r.store, &due));
+        CHECK_OK(db_commit(r.db, &due));
         ticks++;
     } while (due.due_ms != 0 && due.due_ms <= due.time_ms && ticks < 100);
     CHECK(ticks > 1 && ticks < 100); /* no tick touches more rows than any command */

@@ -6,13 +6,13 @@
  *
  * The commands come from the other tests of storage/: tests/recorded/record runs them with
  * MQ_RECORD=DIR,
- * each store then leaves its log there (store_rig.h), and this program turns the logs into the
+ * each db then leaves its log there (db_rig.h), and this program turns the logs into the
  * file. */
 #include <dirent.h>
 
 #include "base/hash.h"
 #include "proto/refusal.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 #define KINDS_MAX  64u
 #define FILE_BYTES (256u << 20)
@@ -87,7 +87,7 @@ static unsigned complain_of_missing(const struct replay *r)
     return missing;
 }
 
-/* ---- one store's log ---- */
+/* ---- one db's log ---- */
 
 static void on_answer(void *arg, uint64_t index, uint32_t ordinal, enum status s,
                       struct block *payload)
@@ -119,16 +119,16 @@ static void on_answer(void *arg, uint64_t index, uint32_t ordinal, enum status s
 /* Answers and state so far, in 32 bits. */
 static uint32_t apply_entry(struct replay *r, uint64_t index, struct block *batch)
 {
-    struct store_entry e = {index, 1, batch};
-    struct store_sink sink = {on_answer, r};
-    struct store_position at;
+    struct db_entry e = {index, 1, batch};
+    struct db_sink sink = {on_answer, r};
+    struct db_position at;
     struct batch_header h;
     r->batch = batch;
     if (batch_decode_header((struct bytes){batch->data, batch->size}, &h) == OK &&
         h.skip_index != 0) {
         mark(r, &r->skip);
     }
-    CHECK_OK(store_apply(r->rig.store, &e, 1, &sink, &at));
+    CHECK_OK(db_apply(r->rig.db, &e, 1, &sink, &at));
     uint64_t sum = hash_bytes(r->sum, &at.digest, sizeof(at.digest));
     return (uint32_t)(sum ^ sum >> 32);
 }

@@ -39,23 +39,23 @@ static void foundings(void)
 {
     struct rig r;
     uint8_t id[16] = {1};
-    Mq__FoundingNode node = MQ__FOUNDING_NODE__INIT, *nodes[] = {&node};
-    Mq__FoundingShard shard = MQ__FOUNDING_SHARD__INIT, *shards[] = {&shard};
-    RIG_COMMAND(c, FOUNDING, founding, Mq__Founding, MQ__FOUNDING__INIT);
+    Mq__LayoutNode node = MQ__LAYOUT_NODE__INIT, *nodes[] = {&node};
+    Mq__LayoutShard shard = MQ__LAYOUT_SHARD__INIT, *shards[] = {&shard};
+    RIG_COMMAND(c, LAYOUT, layout, Mq__Layout, MQ__LAYOUT__INIT);
     rig_open(&r, 1);
-    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_FOUNDING_ELSEWHERE);
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_LAYOUT_ELSEWHERE);
     rig_close(&r);
     rig_open(&r, SHARD_DIRECTORY);
-    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_FOUNDING_INCOMPLETE);
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_LAYOUT_INCOMPLETE);
     char *name = malloc(300001);
     memset(name, 'x', 300000);
     name[300000] = '\0';
-    c_founding.cluster_id = c_founding.founding_id = (ProtobufCBinaryData){16, id};
-    c_founding.nodes = nodes;
-    c_founding.shards = shards;
-    c_founding.n_nodes = c_founding.n_shards = 1;
-    c_founding.cluster_name = name;
-    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_FOUNDING_TOO_BIG);
+    c_layout.cluster_id = c_layout.bootstrap_id = (ProtobufCBinaryData){16, id};
+    c_layout.nodes = nodes;
+    c_layout.shards = shards;
+    c_layout.n_nodes = c_layout.n_shards = 1;
+    c_layout.cluster_name = name;
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_LAYOUT_TOO_BIG);
     name[1] = '\0';
     shard.shard = 1;
     CHECK_OK(rig_run(&r, &c));
@@ -64,15 +64,15 @@ static void foundings(void)
     a_user_assign.shard = 1;
     CHECK_OK(rig_run(&r, &a));
     shard.shard = a_user_assign.shard = 2;
-    c_founding.version = 2;
+    c_layout.version = 2;
     CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_LAYOUT_CHANGED);
-    c_founding.version = 1;
+    c_layout.version = 1;
     CHECK_OK(rig_run(&r, &c));
     CHECK_OK(rig_run(&r, &a)); /* the queue has lost its shard, and gets another */
     a_user_assign.user = name;
     CHECK_OK(rig_run(&r, &a));
     shard.shard = 3;
-    c_founding.version = 2;
+    c_layout.version = 2;
     CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_SHARD_HAS_USERS);
     free(name);
     rig_close(&r);
@@ -147,8 +147,8 @@ static void messages(void)
     rig_close(&r);
 }
 
-/* Each host names its store, and then one more host comes. test_shares.c covers a host that takes
- * all it can get. */
+/* Each host names its store, and then one more host comes. test_allowances.c covers a host that
+ * takes all it can get. */
 static void a_mailbox_has_sixteen_stores(void)
 {
     struct rig r;

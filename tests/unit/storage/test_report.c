@@ -1,7 +1,7 @@
 /* Tests reports: pages, cursors, two stores, UIDVALIDITY, tombstones and bounds. Also compares
  * 2,000 random reports with a plain model. */
 #include "storage/apply.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 static void begin(struct rig *r)
 {
@@ -253,11 +253,11 @@ static void a_new_uidvalidity_becomes_visible_whole(void)
     CHECK_EQ(s, STATUS_RESYNC);
     CHECK(result->horizon > before);
     mq__query_result__free_unpacked(result, NULL);
-    struct store_due due;
-    CHECK_OK(store_commit(r.store, &due));
+    struct db_due due;
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.due_ms, due.time_ms); /* the old rows wait for a tick */
     CHECK_OK(rig_tick(&r));
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK(due.due_ms == 0 || due.due_ms > due.time_ms);
     /* A store with an older UIDVALIDITY does not win over the one that leads. */
     CHECK_OK(rig_lease(&r, "ada", "t", "feed", 600000));
@@ -312,7 +312,7 @@ static void a_mailbox_goes_when_its_last_store_loses_it(void)
 {
     struct rig r;
     enum status s;
-    struct store_due due;
+    struct db_due due;
     begin(&r);
     struct report *p = report_new(&r, "ada", "s", 1, 0, 5);
     report_message(p, 1, 0, 10);
@@ -335,7 +335,7 @@ static void a_mailbox_goes_when_its_last_store_loses_it(void)
     CHECK_EQ(m->n_stores, 1);
     CHECK_STR_EQ(m->stores[0]->store, "s");
     mq__query_result__free_unpacked(result, NULL);
-    CHECK_OK(store_commit(r.store, &due));
+    CHECK_OK(db_commit(r.db, &due));
     CHECK_EQ(due.due_ms, due.time_ms);
     CHECK_OK(rig_tick(&r));
     expect(&r, 1, 2, 2, 20);
@@ -365,7 +365,7 @@ static void a_mailbox_goes_when_its_last_store_loses_it(void)
 static void big_work_is_bounded_and_finished_by_what_follows(void)
 {
     struct rig r;
-    struct store_due due;
+    struct db_due due;
     begin(&r);
     for (uint32_t page = 0; page < 6; page++) {
         struct report *p = report_new(&r, "ada", "s", 1, 0, 5);
@@ -398,7 +398,7 @@ static void big_work_is_bounded_and_finished_by_what_follows(void)
     unsigned ticks = 0;
     do {
         CHECK_OK(rig_tick(&r));
-        CHECK_OK(store_commit(r.store, &due));
+        CHECK_OK(db_commit(r.db, &due));
         ticks++;
     } while (due.due_ms == due.time_ms);
     CHECK_EQ(ticks, 4); /* 6,000 rows and 6,000 tombstones */
@@ -446,8 +446,8 @@ static void tombstones_go_after_thirty_days_and_the_horizon_rises(void)
     mq__query_result__free_unpacked(result, NULL);
     r.time_ms += 100000;
     CHECK_OK(rig_tick(&r));
-    struct store_due due;
-    CHECK_OK(store_commit(r.store, &due));
+    struct db_due due;
+    CHECK_OK(db_commit(r.db, &due));
     CHECK(due.due_ms == 0);
     rig_check_digest(&r);
     rig_close(&r);

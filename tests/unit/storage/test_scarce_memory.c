@@ -1,4 +1,4 @@
-/* A machine without memory stops no store: whichever allocation of apply or commit fails, the same
+/* A machine without memory stops no db: whichever allocation of apply or commit fails, the same
  * entry goes in at the next try, and the
  * state is that of a replica that never lacked any. */
 #include "tests/lib/scarce.h"
@@ -9,12 +9,12 @@
 static uint32_t failures;
 
 /* Until it succeeds, each time with the next allocation missing. */
-static void apply_scarcely(struct rig *r, const struct store_entry *e)
+static void apply_scarcely(struct rig *r, const struct db_entry *e)
 {
     enum status s = STATUS_NO_MEMORY;
     for (uint64_t n = 1; s != OK; n++) {
         scarce_fail_at(n);
-        s = store_apply(r->store, e, 1, NULL, NULL);
+        s = db_apply(r->db, e, 1, NULL, NULL);
         scarce_fail_at(0);
         CHECK(s == OK || s == STATUS_NO_MEMORY);
         failures += s != OK ? 1 : 0;
@@ -22,7 +22,7 @@ static void apply_scarcely(struct rig *r, const struct store_entry *e)
     s = STATUS_NO_MEMORY;
     for (uint64_t n = 1; s != OK; n++) {
         scarce_fail_at(n);
-        s = store_commit(r->store, NULL);
+        s = db_commit(r->db, NULL);
         scarce_fail_at(0);
         CHECK(s == OK || s == STATUS_NO_MEMORY);
         failures += s != OK ? 1 : 0;
@@ -53,11 +53,11 @@ static void no_allocation_that_fails_changes_what_is_applied(void)
             place.lease = (struct token){1, rich.result->lease->token->position};
         }
         mq__command__free_unpacked(c, NULL);
-        apply_scarcely(&poor, &(struct store_entry){rich.index, 1, rich.log[rich.log_size - 1]});
+        apply_scarcely(&poor, &(struct db_entry){rich.index, 1, rich.log[rich.log_size - 1]});
     }
     CHECK(failures > 2 * COMMANDS);
     rig_commit(&rich);
-    CHECK(digest_equal(store_position(rich.store).digest, store_position(poor.store).digest));
+    CHECK(digest_equal(db_position(rich.db).digest, db_position(poor.db).digest));
     arena_deinit(&m.arena);
     rig_close(&rich);
     rig_close(&poor);
@@ -74,15 +74,15 @@ static void a_checkpoint_needs_no_memory_once_it_is_durable(void)
     rig_commit(&r);
     for (uint64_t n = 1; s != OK; n++) {
         scarce_fail_at(n);
-        s = checkpoint_begin(r.store, NULL, 0, &c);
+        s = checkpoint_begin(r.db, NULL, 0, &c);
         scarce_fail_at(0);
         CHECK(s == OK || s == STATUS_NO_MEMORY);
     }
-    CHECK_OK(checkpoint_finish(r.store, c, NULL));
+    CHECK_OK(checkpoint_finish(r.db, c, NULL));
     scarce_fail_at(1);
-    checkpoint_release(r.store, c, true);
+    checkpoint_release(r.db, c, true);
     scarce_fail_at(0);
-    CHECK_OK(store_lost(r.store));
+    CHECK_OK(db_lost(r.db));
     CHECK_OK(rig_set(&r, "", "b", "1"));
     rig_close(&r);
 }

@@ -1,4 +1,4 @@
-/* Damaged stores: the scrub reads what LMDB would, a fault leaves its mark, and what is marked is
+/* Damaged dbs: the scrub reads what LMDB would, a fault leaves its mark, and what is marked is
  * looked at before it is mapped again. */
 #include "storage/scrub.h"
 
@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 
 #include "storage/env_fault.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 #ifndef __has_feature /* gcc */
 #define __has_feature(x) 0
@@ -58,7 +58,7 @@ static bool marked(const struct rig *r)
 static enum status scrub(struct rig *r, bool *out_whole, Mq__QueryResult **out_result)
 {
     struct buffer out = {.size_max = 1 << 20};
-    enum status s = scrub_run(r->store, &owner, &out, out_whole);
+    enum status s = scrub_run(r->db, &owner, &out, out_whole);
     *out_result = s == OK ? mq__query_result__unpack(NULL, out.size, out.data) : NULL;
     buffer_deinit(&out);
     return s;
@@ -72,7 +72,7 @@ static void a_scrub_gives_the_digest_of_every_pair(void)
     uint8_t digest[DIGEST_BYTES];
     rig_open(&r, 1);
     fill(&r, 2000);
-    digest_encode(store_position(r.store).digest, digest);
+    digest_encode(db_position(r.db).digest, digest);
     CHECK_OK(rig_set(&r, "", "later", "than the checkpoint"));
     rig_commit(&r);
     CHECK_OK(scrub(&r, &whole, &result));
@@ -105,11 +105,11 @@ static void damage(const struct rig *r)
     close(fd);
 }
 
-/* A process of its own opens the store, and ends by a signal. */
+/* A process of its own opens the db, and ends by a signal. */
 static void die(struct rig *r, bool damaged)
 {
-    store_close(r->store);
-    r->store = NULL;
+    db_close(r->db);
+    r->db = NULL;
     fflush(NULL);
     pid_t pid = fork();
     CHECK(pid >= 0);
@@ -124,7 +124,7 @@ static void die(struct rig *r, bool damaged)
                 char key[32];
                 snprintf(key, sizeof(key), "key%05d", i);
                 (void)rig_set(r, "", key, "again");
-                (void)store_commit(r->store, NULL);
+                (void)db_commit(r->db, NULL);
             }
         }
         abort(); /* what LMDB does, too, where it notices */
@@ -134,7 +134,7 @@ static void die(struct rig *r, bool damaged)
     CHECK(WIFSIGNALED(status));
 }
 
-static void a_store_that_faulted_is_lost_when_its_pages_are_damaged(void)
+static void a_db_that_faulted_is_lost_when_its_pages_are_damaged(void)
 {
     struct rig r;
     struct error e = {0};
@@ -144,11 +144,11 @@ static void a_store_that_faulted_is_lost_when_its_pages_are_damaged(void)
     die(&r, true);
     CHECK(marked(&r));
     CHECK_EQ(scrub_before_open(&r.options, false, &owner, &e), STATUS_CORRUPT);
-    CHECK(marked(&r)); /* until a copy has replaced it */
+    CHECK(marked(&r)); /* until a snapshot has replaced it */
     rig_close(&r);
 }
 
-static void a_fault_of_our_own_costs_a_look_and_no_store(void)
+static void a_fault_of_our_own_costs_a_look_and_no_db(void)
 {
     struct rig r;
     struct error e = {0};
@@ -179,8 +179,8 @@ static void a_file_that_was_cut_is_never_mapped(void)
     char path[600];
     rig_open(&r, 1);
     fill(&r, 2000);
-    store_close(r.store);
-    r.store = NULL;
+    db_close(r.db);
+    r.db = NULL;
     path_of(&r, ENV_DATA_FILE, path);
     CHECK_OK(stat(path, &st));
     CHECK_OK(truncate(path, st.st_size / 2));
@@ -193,7 +193,7 @@ static void a_file_that_was_cut_is_never_mapped(void)
 CHECK_MAIN
 {
     RUN(a_scrub_gives_the_digest_of_every_pair);
-    RUN(a_store_that_faulted_is_lost_when_its_pages_are_damaged);
-    RUN(a_fault_of_our_own_costs_a_look_and_no_store);
+    RUN(a_db_that_faulted_is_lost_when_its_pages_are_damaged);
+    RUN(a_fault_of_our_own_costs_a_look_and_no_db);
     RUN(a_file_that_was_cut_is_never_mapped);
 }

@@ -1,7 +1,7 @@
-/* Tests the settings of the cluster. The store keeps them in order, and the digest covers them. A
+/* Tests the settings of the cluster. The db keeps them in order, and the digest covers them. A
  * change applies only to the version that the operator saw. */
 #include "storage/apply.h"
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 static enum status set(struct rig *r, const char *key, const char *value, uint64_t version)
 {

@@ -1,6 +1,6 @@
 /* A skipped entry (raft/skip.h): the skip is applied in its place and leaves a row, which the skip
  * itself finds. */
-#include "tests/unit/storage/store_rig.h"
+#include "tests/unit/storage/db_rig.h"
 
 static struct block *skip_of(uint64_t index)
 {
@@ -21,12 +21,12 @@ static void a_skipped_entry_leaves_a_row_and_the_skip_finds_it(void)
     CHECK_OK(rig_owner(&r, "anna"));
     CHECK_OK(rig_apply_block(&r, skip_of(2)));
     CHECK_OK(rig_owner(&r, "bert"));
-    struct digest before = store_position(r.store).digest;
+    struct digest before = db_position(r.db).digest;
     CHECK_OK(rig_apply_block(&r, skip_of(2)));
     CHECK_OK(rig_apply_block(&r, skip_of(2))); /* an operator asked twice */
-    CHECK(digest_equal(store_position(r.store).digest, before));
+    CHECK(digest_equal(db_position(r.db).digest, before));
     rig_restart(&r);
-    CHECK(digest_equal(store_position(r.store).digest, before));
+    CHECK(digest_equal(db_position(r.db).digest, before));
     rig_check_digest(&r);
     rig_close(&r);
 }
@@ -38,7 +38,7 @@ static void a_state_that_has_applied_the_entry_is_given_up_at_the_skip(void)
     CHECK_OK(rig_owner(&r, "anna"));
     CHECK_OK(rig_owner(&r, "bert"));
     CHECK_EQ(rig_apply_block(&r, skip_of(2)), STATUS_CONFLICT);
-    CHECK_EQ(store_lost(r.store), STATUS_CONFLICT);
+    CHECK_EQ(db_lost(r.db), STATUS_CONFLICT);
     rig_close(&r);
 }
 

@@ -106,6 +106,22 @@ static void a_queue_of_the_same_name_is_no_sign_of_life(void)
     rig_close(&r);
 }
 
+/* A replica that has restarted finds no lease under the name. The others must do the same. */
+static void the_lease_of_a_queue_ends_with_the_name_of_the_store(void)
+{
+    struct rig r;
+    stand(&r);
+    CHECK_OK(lease_at(&r, "ada", QUEUE_INSTANCE, "beijing"));
+    CHECK_OK(report_box(&r, "ada", QUEUE_INSTANCE, 9, 1));
+    r.time_ms += SILENCE_MS;
+    queue_open(&r);
+    CHECK_EQ(queue_forget(&r, QUEUE_HOST, QUEUE_INSTANCE), STATUS_CONFLICT); /* caches the lease */
+    CHECK_OK(store_forget(&r, QUEUE_INSTANCE));
+    ticks_until_done(&r);
+    CHECK_EQ(page_end(&r, page_new(&r, r.time_ms, 0, 0)), STATUS_STALE_TOKEN);
+    rig_close(&r);
+}
+
 /* The store has many mailboxes of many users. No tick does too much, and a restart in the middle
  * loses nothing. The store gets no lease until the end. */
 static void it_goes_by_ticks_and_over_a_restart(void)
@@ -181,6 +197,7 @@ CHECK_MAIN
     RUN(its_copies_go_out_of_the_record);
     RUN(one_that_speaks_or_names_a_queue_is_not_forgotten);
     RUN(a_queue_of_the_same_name_is_no_sign_of_life);
+    RUN(the_lease_of_a_queue_ends_with_the_name_of_the_store);
     RUN(it_goes_by_ticks_and_over_a_restart);
     RUN(the_others_of_its_site_stay_one_place);
 }

@@ -372,15 +372,15 @@ static void feed_again(const struct rig *r, struct random *random)
     struct rig other;
     rig_open(&other, 1);
     for (size_t i = 0; i < r->log_size; i++) {
-        struct store_entry e = {i + 1, 1, r->log[i]};
-        CHECK_OK(store_apply(other.store, &e, 1, NULL, NULL));
+        struct db_entry e = {i + 1, 1, r->log[i]};
+        CHECK_OK(db_apply(other.db, &e, 1, NULL, NULL));
         other.index = i + 1;
         if (random_below(random, 20) == 0) {
             rig_commit(&other);
         }
     }
     rig_commit(&other);
-    struct digest x = store_position(r->store).digest, y = store_position(other.store).digest;
+    struct digest x = db_position(r->db).digest, y = db_position(other.db).digest;
     CHECK(x.low == y.low && x.high == y.high);
     rig_close(&other);
 }

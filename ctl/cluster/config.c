@@ -1,0 +1,265 @@
+/* clusterctl config get, set, diff: the settings of the whole cluster, which the directory holds,
+ * and the values that each node runs with.
+ *
+ * The value "default" takes the setting away: each node's file counts again. */
+#include "ctl/cluster/config.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/cluster_settings.h"
+#include "base/setting_text.h"
+#include "base/text.h"
+#include "ctl/client/fleet.h"
+#include "ctl/cli/moment.h"
+
+/* ---- reading ---- */
+
+static enum status settings_fetch(struct ctl *c, Mq__QueryResult **out_result)
+{
+    Mq__QuerySettings body = MQ__QUERY_SETTINGS__INIT;
+    Mq__Query query = QUERY_OF(SETTINGS, settings, &body);
+    enum status s = ctl_query(c, "", SHARD_DIRECTORY, &query, out_result);
+    if (s == OK && (*out_result)->settings == NULL) {
+        mq__query_result__free_unpacked(*out_result, NULL);
+        return ctl_refuse(c, STATUS_INTERNAL, "the node's answer holds no settings");
+    }
+    return s;
+}
+
+static const Mq__Setting *setting_of(const Mq__Settings *all, const char *key)
+{
+    for (size_t i = 0; i < all->n_settings; i++) {
+        if (strcmp(all->settings[i]->key, key) == 0) {
+            return all->settings[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- get ---- */
+
+static const struct column get_columns[] = {{"KEY", "key", AS_IS},
+                                            {"VALUE", "value", OR_DASH},
+                                            {"DEFAULT", "default", AS_IS},
+                                            {"CHANGED", NULL, OR_DASH},
+                                            {"BY", "author", OR_DASH},
+                                            {"WHY OR WHAT", "help", AS_IS},
+                                            {0}};
+
+static void get_row(const struct cluster_setting *row, const Mq__Settings *all, struct screen *s)
+{
+    char key[CLUSTER_SETTING_KEY_MAX], moment[MOMENT_TEXT_SIZE];
+    const Mq__Setting *set = setting_of(all, cluster_setting_key(row, key));
+    screen_row(s, json_pack("{s:o, s:o, s:s, s:s, s:o, s:o, s:o, s:o}", "key", json_text(key),
+                            "value", set != NULL ? json_text(set->value) : json_null(), "default",
+                            row->row.fallback, "help", row->row.help, "changed",
+                            set != NULL ? json_time(set->changed_ms) : json_null(), "author",
+                            set != NULL ? json_text(set->author) : json_null(), "serial",
+                            set != NULL ? json_text(set->serial) : json_null(), "reason",
+                            set != NULL ? json_text(set->reason) : json_null()));
+    if (set != NULL) {
+        screen_cell(s, "CHANGED", "%s", moment_format(set->changed_ms, moment));
+        screen_cell(s, "WHY OR WHAT", "%s", set->reason);
+    }
+}
+
+enum status run_config_get(struct ctl *c)
+{
+    const struct cluster_setting *only = NULL;
+    Mq__QueryResult *result;
+    struct error e = {0};
+    if (c->arguments.args_n > 0 &&
+        (only = cluster_setting_find(c->arguments.args[0], &e)) == NULL) {
+        return ctl_usage(c, "%s", e.text);
+    }
+    if (settings_fetch(c, &result) != OK) {
+        return c->error.status;
+    }
+    struct screen *s = ctl_screen(c, "config");
+    screen_set(s, "version", json_u64(result->settings->version));
+    screen_table(s, "settings", get_columns);
+    for (size_t i = 0; i < cluster_setting_rows_n; i++) {
+        if (only == NULL || only == &cluster_setting_rows[i]) {
+            get_row(&cluster_setting_rows[i], result->settings, s);
+        }
+    }
+    if (only == NULL) {
+        screen_note(s,
+                    "- = not set for the cluster: the file of each node decides, or the default");
+    }
+    mq__query_result__free_unpacked(result, NULL);
+    return OK;
+}
+
+/* ---- set ---- */
+
+enum status config_read(struct ctl *c, struct config_change *w)
+{
+    Mq__QueryResult *result;
+    enum status s = settings_fetch(c, &result);
+    if (s == OK) {
+        const Mq__Setting *set = setting_of(result->settings, w->key);
+        snprintf(w->before, sizeof(w->before), "%s", set != NULL ? set->value : "");
+        w->version = result->settings->version;
+        mq__query_result__free_unpacked(result, NULL);
+    }
+    return s;
+}
+
+void config_plan(struct plan *p, const struct config_change *w)
+{
+    plan_add_text(p, w->key);
+    plan_add_text(p, w->value);
+    plan_add_number(p, w->version);
+}
+
+enum status config_write(struct ctl *c, const struct config_change *w)
+{
+    Mq__AdminConfigSet set = MQ__ADMIN_CONFIG_SET__INIT;
+    Mq__Admin admin = ADMIN_OF(CONFIG_SET, config_set, &set);
+    set.key = (char *)(uintptr_t)w->key;
+    set.value = (char *)(uintptr_t)w->value;
+    set.reason = (char *)(uintptr_t)c->arguments.options.reason;
+    set.expected_version = w->version;
+    /* It is not repeated. A second one would be refused, and hide that the first one was done. */
+    return ctl_admin(c, SHARD_DIRECTORY, &admin, 0, NULL);
+}
+
+/* A list has blanks and stars, so a shell needs it in quotes, and on one line. */
+static void show_undo(struct plan *p, const struct config_change *w, bool rises)
+{
+    const char *before = w->before[0] != '\0' ? w->before : "default";
+    const char *quote = text_word(before, NULL) != NULL ? "" : "'";
+    p->s->verbatim = !p->c->arguments.options.quiet;
+    if (rises) {
+        screen_line(p->s, "there is no undo, because this setting can only rise");
+    } else {
+        screen_line(p->s, "undo: clusterctl config set %s %s%s%s --plan", w->key, quote,
+                    strchr(before, '\'') == NULL ? before : "VALUE", quote);
+    }
+}
+
+static enum status set_make(struct plan *p, void *arg)
+{
+    struct config_change *w = arg;
+    const struct cluster_setting *row = cluster_setting_find(w->key, NULL);
+    if (config_read(p->c, w) != OK) {
+        return p->c->error.status;
+    }
+    config_plan(p, w);
+    if (plan_stale(p)) {
+        return OK; /* plan_run refuses it, and that says more than the checks below */
+    }
+    if (row->rises && w->before[0] == '\0') { /* it is in no node's file */
+        snprintf(w->before, sizeof(w->before), "%s", row->row.fallback);
+    }
+    if (strcmp(w->before, w->value) == 0) {
+        return ctl_refuse(p->c, STATUS_EXISTS, "%s is %s already", w->key,
+                          w->value[0] != '\0' ? w->value : "not set");
+    }
+    if (row->rises && strtoull(w->value, NULL, 10) < strtoull(w->before, NULL, 10)) {
+        return ctl_refuse(p->c, STATUS_INVALID, "%s is %s already, and can only rise", w->key,
+                          w->before);
+    }
+    screen_set(p->s, "key", json_text(w->key));
+    screen_set(p->s, "before", json_text_or_null(w->before));
+    screen_set(p->s, "value", json_text_or_null(w->value));
+    screen_set(p->s, "effect", json_text(row->effect));
+    screen_summary(p->s, "%s changes on all nodes", w->key);
+    screen_line(p->s, "  now: %s", w->before[0] != '\0' ? w->before : "(not set)");
+    screen_line(p->s, "  new: %s", w->value[0] != '\0' ? w->value : "(not set)");
+    show_undo(p, w, row->rises);
+    screen_note(p->s, "%s", row->effect);
+    return OK;
+}
+
+static enum status set_apply(struct plan *p, void *arg)
+{
+    const struct config_change *w = arg;
+    screen_summary(p->s, "done: %s is %s on all nodes", w->key,
+                   w->value[0] != '\0' ? w->value : "what each node's file says");
+    return config_write(p->c, w);
+}
+
+enum status run_config_set(struct ctl *c)
+{
+    static const struct plan_ops ops = {"config_set", set_make, set_apply};
+    char key[CLUSTER_SETTING_KEY_MAX];
+    struct error e = {0};
+    const char *value = strcmp(c->arguments.args[1], "default") == 0 ? "" : c->arguments.args[1];
+    const struct cluster_setting *row = cluster_setting_find(c->arguments.args[0], &e);
+    if (row == NULL || (value[0] != '\0' && cluster_setting_check(row, value, NULL, &e) != OK)) {
+        return ctl_usage(c, "%s", e.text);
+    }
+    ctl_doing(c, "setting %s", cluster_setting_key(row, key));
+    return plan_run(c, &ops, &(struct config_change){.key = key, .value = value});
+}
+
+/* ---- diff ---- */
+
+static const struct column diff_columns[] = {{"KEY", "key", AS_IS},
+                                             {"NODE", "node", AS_IS},
+                                             {"FILE", "file", AS_IS},
+                                             {"DEFAULT", "default", AS_IS},
+                                             {"CLUSTER", "cluster", OR_DASH},
+                                             {"RUNNING", "running", AS_IS},
+                                             {0}};
+
+static json_t *diff_json(const char *node, const Mq__ConfigRow *row)
+{
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "key", json_text(row->key), "node",
+                     json_text(node), "file", json_text(row->file), "default",
+                     json_text(row->fallback), "cluster", json_text_or_null(row->cluster),
+                     "running", json_text(row->running));
+}
+
+/* Worth a row: the file does not say the default, or the cluster says otherwise than the file. */
+static bool differs(const Mq__ConfigRow *row)
+{
+    return !row->own && (strcmp(row->file, row->fallback) != 0 || row->cluster[0] != '\0' ||
+                         strcmp(row->running, row->file) != 0);
+}
+
+static void diff_node(struct ctl *c, struct fleet_node *n, struct screen *s)
+{
+    Mq__AdminConfig config = MQ__ADMIN_CONFIG__INIT;
+    Mq__Admin admin = ADMIN_OF(CONFIG, config, &config);
+    Mq__AdminResult *result;
+    if (fleet_ask(c, n, &admin, &result) != OK) {
+        return;
+    }
+    const Mq__ConfigView *v = result->config;
+    for (size_t i = 0; v != NULL && i < v->n_rows; i++) {
+        if (differs(v->rows[i])) {
+            screen_row(s, diff_json(v->node, v->rows[i]));
+        }
+    }
+    if (v != NULL && v->text[0] != '\0') {
+        screen_message(s, "SETTING_NOT_TAKEN", SEVERITY_YELLOW, v->node, v->text,
+                       "upgrade this node, or choose a value that all releases know");
+        s->severity = SEVERITY_YELLOW;
+    }
+    mq__admin_result__free_unpacked(result, NULL);
+}
+
+enum status run_config_diff(struct ctl *c)
+{
+    struct fleet *f;
+    if (fleet_open(c, &f) != OK) {
+        return c->error.status;
+    }
+    struct screen *s = ctl_screen(c, "config_diff");
+    screen_table(s, "rows", diff_columns);
+    for (unsigned i = 0; i < f->n; i++) {
+        diff_node(c, &f->nodes[i], s);
+    }
+    fleet_source(c, f, s);
+    s->code = fleet_judge(f, s);
+    if (s->rows_n == 0 && s->code != EXIT_UNREACHABLE) {
+        screen_summary(s, "every node that answers runs with the defaults");
+    }
+    fleet_close(f);
+    return OK;
+}

@@ -1,0 +1,39 @@
+/* The homes of users, as the shards have them. */
+#ifndef MQ_CTL_MAIL_HOME_H
+#define MQ_CTL_MAIL_HOME_H
+
+#include "ctl/client/ctl.h"
+
+#define STORES_SHOWN 64u
+#define NAME_SIZE    256u
+
+/* What one store has of a user, over all mailboxes that the record has. */
+struct holding {
+    char store[NAME_SIZE];
+    uint64_t mailboxes, messages, diverged;
+    uint64_t stranded;   /* no other site has them */
+    uint64_t missing_ms; /* since when it lacks messages; 0: it lacks none in its mailboxes */
+};
+
+struct subject {
+    const char *user;
+    char home[NAME_SIZE], next[NAME_SIZE]; /* empty: none */
+    uint64_t generation, since_ms;
+    uint32_t repair; /* enum repair */
+    uint64_t mailboxes, messages, held;
+    struct holding of[STORES_SHOWN];
+    unsigned stores;
+};
+
+/* Sums up the record of one user. user: borrowed by *out_u. */
+enum status home_look(struct ctl *c, const char *user, struct subject *out_u);
+/* All zero if the store has nothing of the user. */
+struct holding home_holding(const struct subject *u, const char *store);
+
+typedef enum status each_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard);
+
+/* Calls `each` for the users of all shards; with a store, only for those whose home, or next home,
+ * it is (NULL: all). An error of `each` ends it. */
+enum status homes_each(struct ctl *c, const char *store, each_home *each, void *arg);
+
+#endif

@@ -1,0 +1,364 @@
+/* The commands that give the feeds an order for some users: clusterctl home set, store rejoin, and
+ * copy repair, restore and seed. All have the same steps:
+ *
+ *   choose the users -> look at each in the record -> show the plan with a hash, or submit HomeSet
+ *
+ * They only write the order into the record. The feeds carry it out (mailhost/takeover.h,
+ * mailhost/copy/repair.h). */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "ctl/client/plan.h"
+#include "ctl/mail/home.h"
+#include "ctl/mail/mailbox.h"
+#include "ctl/mail/store.h"
+#include "proto/states.h"
+
+#define USERS_SHOWN 20u /* of more, `home set` shows those who would leave mail behind */
+
+struct move {
+    struct ctl *c;
+    const char *to;     /* the new home; NULL for a repair */
+    enum repair repair; /* REPAIR_NONE: the command is `home set` */
+    const char *store;  /* whose users are meant; NULL: they are named */
+    bool known;         /* some user has a copy */
+    struct plan *plan;
+    json_t *rows;
+    struct subject user; /* the one at hand */
+    struct mover {
+        char *name;
+        char home[NAME_SIZE]; /* of a repair; empty: this user needs none */
+        uint64_t generation;
+    } * users;
+    unsigned users_n;
+    uint64_t lacks, messages;
+    unsigned stay; /* users for whom nothing changes */
+};
+
+static enum status add_user(struct move *m, const char *name)
+{
+    struct mover *users = realloc(m->users, (m->users_n + 1) * sizeof(*users));
+    m->users = users != NULL ? users : m->users;
+    char *own = users != NULL ? strdup(name) : NULL;
+    if (own == NULL) {
+        return ctl_refuse(m->c, STATUS_NO_MEMORY, "out of memory");
+    }
+    m->users[m->users_n++] = (struct mover){.name = own};
+    return OK;
+}
+
+/* A store is restored or left as a home, and repaired or seeded as a copy. */
+static bool store_is_copy(const struct move *m)
+{
+    return m->store != NULL && (m->repair == REPAIR_REJOIN || m->repair == REPAIR_SEED);
+}
+
+static enum status add_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
+{
+    struct move *m = arg;
+    (void)shard;
+    return (strcmp(h->store, m->store) == 0) != store_is_copy(m) ? add_user(m, h->user) : OK;
+}
+
+/* ---- the plan ---- */
+
+static void show_user(struct move *m, const struct holding *x, uint64_t lacks)
+{
+    const struct subject *u = &m->user;
+    screen_line(m->plan->s,
+                "  %s: home %s. %s lacks %" PRIu64 " of %" PRIu64 " messages and %" PRIu64
+                " of %" PRIu64 " mailboxes, and %s",
+                u->user, u->home[0] != '\0' ? u->home : "none", m->to, lacks, u->messages,
+                u->mailboxes - x->mailboxes, u->mailboxes,
+                COUNT(x->diverged, "message differs", "messages differ"));
+}
+
+/* What the new home lacks of this user. */
+static void plan_user(struct move *m, unsigned i)
+{
+    const struct subject *u = &m->user;
+    const struct holding to = home_holding(u, m->to), *x = &to;
+    uint64_t lacks = u->messages - x->messages;
+    m->users[i].generation = u->generation;
+    m->stay += strcmp(u->home, m->to) == 0;
+    m->lacks += lacks;
+    plan_add_text(m->plan, u->user);
+    plan_add_number(m->plan, u->generation);
+    plan_add_number(m->plan, lacks);
+    if (lacks > 0 || x->diverged > 0 || m->users_n <= USERS_SHOWN) {
+        show_user(m, x, lacks);
+    }
+    json_t *row = json_pack("{s:o, s:o, s:o, s:o}", "user", json_text(u->user), "home",
+                            json_text(u->home), "messages_missing", json_count(lacks),
+                            "messages_diverged", json_count(x->diverged));
+    json_array_append_new(m->rows, row);
+}
+
+/* Of several copies, the fullest. */
+static struct holding copy_of(const struct move *m)
+{
+    const struct subject *u = &m->user;
+    struct holding best = {0};
+    for (unsigned k = 0; k < u->stores; k++) {
+        if (strcmp(u->of[k].store, u->home) != 0 && u->of[k].messages >= best.messages) {
+            best = u->of[k];
+        }
+    }
+    return store_is_copy(m) ? home_holding(u, m->store) : best;
+}
+
+/* Why a user cannot be repaired; NULL: there is no such reason. */
+static const char *obstacle(const struct move *m, const struct holding *copy)
+{
+    const struct subject *u = &m->user;
+    if (u->home[0] == '\0' || u->next[0] != '\0') {
+        return "the user has no home, or is getting another one";
+    }
+    if (copy->mailboxes == 0) {
+        return "the user has no copy";
+    }
+    if (m->repair != REPAIR_RESTORE && u->held > 0) {
+        return "deletions are held. First use clusterctl copy restore or held release";
+    }
+    if (m->repair == REPAIR_SEED && u->generation > 1) {
+        return "the copy may have been the home once. Use clusterctl copy repair";
+    }
+    return NULL;
+}
+
+static void plan_repair(struct move *m, unsigned i)
+{
+    const struct subject *u = &m->user;
+    const struct holding copy = copy_of(m);
+    const char *why_not = obstacle(m, &copy);
+    uint64_t lacks = u->messages - copy.messages;
+    uint64_t messages = m->repair == REPAIR_RESTORE ? copy.messages : copy.stranded;
+    bool needless = store_is_copy(m) && (copy.mailboxes == 0 || messages + lacks == 0);
+    m->known = m->known || copy.mailboxes > 0;
+    if (why_not != NULL && !needless) {
+        screen_line(m->plan->s, "  %s is left out: %s", u->user, why_not);
+    }
+    if (why_not != NULL || needless) {
+        m->stay++;
+        return;
+    }
+    snprintf(m->users[i].home, sizeof(m->users[i].home), "%s", u->home);
+    m->users[i].generation = u->generation;
+    m->messages += messages;
+    m->lacks += lacks;
+    if (messages > 0) { /* new mail must not change the hash */
+        plan_add_text(m->plan, u->user);
+        plan_add_number(m->plan, u->generation);
+        plan_add_number(m->plan, m->repair == REPAIR_SEED ? messages : 0);
+    }
+    if (i - m->stay < USERS_SHOWN) {
+        screen_line(m->plan->s, "  %s: home %s. The copy in %s has %s%s, and lacks %" PRIu64,
+                    u->user, u->home, copy.store, COUNT(messages, "message", "messages"),
+                    m->repair == REPAIR_RESTORE ? "" : " of its own", lacks);
+    }
+    json_array_append_new(
+        m->rows,
+        json_pack("{s:o, s:o, s:o, s:o}", "user", json_text(u->user), "home", json_text(u->home),
+                  "messages", json_count(messages), "messages_missing", json_count(lacks)));
+}
+
+static const struct {
+    const char *command, *message, *messages, *note;
+} repairs[] = {
+    [REPAIR_REJOIN] = {"repair", "is only in the copy, and goes to the home",
+                       "are only in the copy, and go to the home",
+                       "mail that a user has deleted at home stays deleted"},
+    [REPAIR_RESTORE] = {"restore", "is in the copy. The home gets it back if it has lost it",
+                        "are in the copy. The home gets back those that it has lost",
+                        "new mail at home stays, and deliveries may go on"},
+    [REPAIR_SEED] = {"seed", "is only in the seed, and is deleted there",
+                     "are only in the seed, and are deleted there",
+                     "to bring them home instead: clusterctl copy repair"},
+};
+
+/* prefix: what stands before the summary. */
+static void repair_summary(const struct move *m, const char *prefix)
+{
+    screen_summary(m->plan->s, "%s%s of %s %s", prefix, COUNT(m->messages, "message", "messages"),
+                   COUNT(m->users_n - m->stay, "user", "users"),
+                   m->messages == 1 ? repairs[m->repair].message : repairs[m->repair].messages);
+}
+
+/* A store that has just returned reports its users one after the other. The order leaves out those
+ * whose mail the record does not have yet, so the operator must know how old the facts are. */
+static enum status show_age(struct move *m, struct screen *s)
+{
+    struct store_sums sums;
+    char span[SPAN_TEXT_SIZE];
+    enum status status = store_sums_fetch(m->c, false, &sums);
+    const struct store_sum store = store_sums_of(&sums, m->store);
+    store_sums_free(&sums);
+    screen_set(s, "reported_up_to", json_time(store.complete_ms));
+    if (store.complete_ms == 0) {
+        screen_line(s, "  %s has never reported all its mail. It may have more", m->store);
+    } else {
+        screen_line(s, "  %s last reported all its mail %s ago. Later mail may be missing here",
+                    m->store, store_behind(&store, clock_wall_ms(&clock_system), span));
+    }
+    return status;
+}
+
+static enum status describe_repair(struct move *m, struct screen *s)
+{
+    if (!m->known) {
+        return ctl_refuse(
+            m->c, STATUS_NOT_FOUND,
+            store_is_copy(m)
+                ? "no user with another home has mail in this store. clusterctl store list "
+                  "names the stores, and clusterctl home set names another home"
+                : "none of these users has a copy. clusterctl home list names the users of each "
+                  "store");
+    }
+    screen_set(s, "messages", json_count(m->messages));
+    screen_set(s, "messages_missing", json_count(m->lacks));
+    m->plan->needless = m->stay == m->users_n;
+    if (m->plan->needless) {
+        screen_summary(s, "there is nothing to %s", repairs[m->repair].command);
+    } else {
+        repair_summary(m, "");
+        screen_note(s, "%s", repairs[m->repair].note);
+    }
+    return OK;
+}
+
+static enum status describe_move(struct move *m, struct screen *s)
+{
+    screen_set(s, "to", json_text(m->to));
+    screen_summary(s, "%s becomes the home of %u users, and lacks %" PRIu64 " of their messages",
+                   m->to, m->users_n, m->lacks);
+    screen_note(s, "undo: the same command with the old home behind --to");
+    if (m->c->arguments.options.old_host == NULL) {
+        screen_note(s,
+                    "first switch off the mail server of the old home, and say how: "
+                    "--old-host-is-off TEXT");
+    }
+    return OK;
+}
+
+static enum status make(struct plan *p, void *arg)
+{
+    struct move *m = arg;
+    struct ctl *c = m->c;
+    enum status s = OK;
+    m->plan = p;
+    m->rows = json_array();
+    screen_set(p->s, "users", m->rows);
+    plan_add_text(p, m->to != NULL ? m->to : p->name);
+    for (unsigned i = 0; s == OK && m->store == NULL && i < c->arguments.args_n; i++) {
+        s = add_user(m, c->arguments.args[i]);
+        plan_add_text(p, c->arguments.args[i]);
+    }
+    if (m->store != NULL) {
+        s = homes_each(c, store_is_copy(m) ? NULL : m->store, add_home, m);
+    }
+    if (s == OK && store_is_copy(m)) { /* first: the users are at least as fresh as this says */
+        s = show_age(m, p->s);
+    }
+    for (unsigned i = 0; s == OK && i < m->users_n; i++) {
+        s = home_look(c, m->users[i].name, &m->user);
+        if (s == OK) {
+            (m->repair != REPAIR_NONE ? plan_repair : plan_user)(m, i);
+        }
+    }
+    return s != OK ? s : (m->repair != REPAIR_NONE ? describe_repair : describe_move)(m, p->s);
+}
+
+/* ---- the order ---- */
+
+static enum status submit(struct move *m, unsigned i)
+{
+    const struct options *o = &m->c->arguments.options;
+    Mq__HomeSet body = MQ__HOME_SET__INIT;
+    Mq__Command command = COMMAND_OF(HOME_SET, home_set, &body);
+    body.user = m->users[i].name;
+    body.store = m->repair != REPAIR_NONE ? m->users[i].home : (char *)(uintptr_t)m->to;
+    body.repair = m->repair;
+    body.generation = m->users[i].generation;
+    body.old_host = (char *)(uintptr_t)(o->old_host != NULL ? o->old_host : "");
+    body.reason = (char *)(uintptr_t)o->reason;
+    ctl_doing(m->c, "user %.100s to store %.100s, after %u others", body.user, body.store, i);
+    enum status s = ctl_submit(m->c, body.user, 0, &command);
+    return s == OK && m->repair != REPAIR_NONE ? mailbox_touch(m->c, body.user, "") : s;
+}
+
+static enum status apply(struct plan *p, void *arg)
+{
+    struct move *m = arg;
+    for (unsigned i = 0; i < m->users_n; i++) {
+        bool stays = m->repair != REPAIR_NONE && m->users[i].home[0] == '\0';
+        if (!stays && submit(m, i) != OK) {
+            return m->c->error.status;
+        }
+    }
+    if (m->repair != REPAIR_NONE) {
+        repair_summary(m, "STARTED  ");
+        screen_note(p->s, "to see what is left: clusterctl copy status");
+    } else if (m->stay == m->users_n) {
+        screen_summary(p->s, "%s stays the home of %u users", m->to, m->users_n);
+    } else {
+        screen_summary(
+            p->s, "%s is the next home of %u users. It becomes their home when its feed is ready",
+            m->to, m->users_n);
+        screen_note(p->s, "to see whether it is: clusterctl home list --store %s",
+                    text_word(m->to, "STORE"));
+    }
+    return OK;
+}
+
+/* ---- the commands ---- */
+
+static enum status run(struct ctl *c, enum repair repair, const char *store, const char *kind)
+{
+    struct move m = {.c = c, .repair = repair, .store = store, .to = c->arguments.options.to};
+    enum status s = plan_run(c, &(struct plan_ops){kind, make, apply}, &m);
+    while (m.users_n > 0) {
+        free(m.users[--m.users_n].name);
+    }
+    free(m.users);
+    return s;
+}
+
+static enum status run_for_users(struct ctl *c, enum repair repair, const char *kind)
+{
+    const char *store = c->arguments.options.store;
+    if ((c->arguments.args_n == 0) == (store == NULL)) {
+        return ctl_refuse(c, STATUS_INVALID,
+                          "name either users, or --store STORE for all of a store");
+    }
+    return run(c, repair, store, kind);
+}
+
+enum status run_home_set(struct ctl *c)
+{
+    c->hint = "switch off the mail server of the old home, and say how: --old-host-is-off TEXT";
+    return c->arguments.options.to == NULL
+               ? ctl_refuse(c, STATUS_INVALID, "name the new home: --to STORE")
+               : run_for_users(c, REPAIR_NONE, "home_set");
+}
+
+enum status run_copy_repair(struct ctl *c)
+{
+    return run_for_users(c, REPAIR_REJOIN, "copy_repair");
+}
+
+enum status run_copy_restore(struct ctl *c)
+{
+    return run_for_users(c, REPAIR_RESTORE, "copy_restore");
+}
+
+enum status run_copy_seed(struct ctl *c)
+{
+    return run(c, REPAIR_SEED, c->arguments.args[0], "copy_seed");
+}
+
+enum status run_store_rejoin(struct ctl *c)
+{
+    return run(c, REPAIR_REJOIN, c->arguments.args[0], "store_rejoin");
+}

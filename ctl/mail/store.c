@@ -1,0 +1,142 @@
+/* clusterctl store list: asks each shard for its stores, in pages. */
+#include "ctl/mail/store.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "ctl/client/page.h"
+
+static enum status add(struct ctl *c, struct store_sums *s, const Mq__LayoutShard *shard,
+                       const Mq__StoreSums *from)
+{
+    struct store_sum x = {.shard = shard->shard,
+                          .complete_ms = from->complete_ms,
+                          .heard_ms = from->heard_ms,
+                          .mailboxes = from->mailboxes,
+                          .messages = from->messages,
+                          .bytes = from->bytes,
+                          .sole_messages = from->sole_messages,
+                          .sole_bytes = from->sole_bytes,
+                          .missing_messages = from->missing_messages,
+                          .missing_bytes = from->missing_bytes,
+                          .diverged = from->diverged};
+    snprintf(x.shard_name, sizeof(x.shard_name), "%s", shard->name);
+    snprintf(x.store, sizeof(x.store), "%s", from->store);
+    snprintf(x.site, sizeof(x.site), "%s", from->site);
+    if (s->n == STORES_LISTED_MAX) {
+        return ctl_refuse(c, STATUS_TOO_BIG, "there are more than %u stores", STORES_LISTED_MAX);
+    }
+    if (buffer_append(&s->list, &x, sizeof(x)) != OK) {
+        return ctl_refuse(c, STATUS_NO_MEMORY, "out of memory");
+    }
+    s->of = (void *)s->list.data;
+    s->n++;
+    return OK;
+}
+
+static enum status fetch_shard(struct ctl *c, const Mq__LayoutShard *shard, void *arg)
+{
+    struct store_sums *out_s = arg;
+    Mq__QueryStores body = MQ__QUERY_STORES__INIT;
+    Mq__Query query = QUERY_OF(STORES, stores, &body);
+    struct pages p = {.c = c, .shard = shard->shard, .query = &query};
+    body.names = out_s->names;
+    while (pages_next(&p)) {
+        if (body.after == 0 && p.page->shard_sums != NULL) {
+            out_s->mailboxes += p.page->shard_sums->mailboxes;
+            out_s->messages += p.page->shard_sums->messages;
+            out_s->bytes += p.page->shard_sums->bytes;
+            out_s->held_messages += p.page->shard_sums->held_messages;
+        }
+        for (size_t i = 0; i < p.page->n_stores && p.status == OK; i++) {
+            p.status = add(c, out_s, shard, p.page->stores[i]);
+        }
+    }
+    return pages_end(&p);
+}
+
+enum status store_sums_fetch(struct ctl *c, bool names, struct store_sums *out_s)
+{
+    *out_s = (struct store_sums){.names = names};
+    return ctl_each_shard(c, fetch_shard, out_s);
+}
+
+struct store_sum store_sums_of(const struct store_sums *s, const char *store)
+{
+    struct store_sum all = {0};
+    for (unsigned i = 0; i < s->n; i++) {
+        if (strcmp(s->of[i].store, store) == 0) {
+            if (all.mailboxes == 0 ||
+                (s->of[i].mailboxes > 0 && s->of[i].complete_ms < all.complete_ms)) {
+                all.complete_ms = s->of[i].complete_ms;
+            }
+            all.mailboxes += s->of[i].mailboxes;
+            all.messages += s->of[i].messages;
+            all.bytes += s->of[i].bytes;
+            all.sole_messages += s->of[i].sole_messages;
+            all.sole_bytes += s->of[i].sole_bytes;
+        }
+    }
+    return all;
+}
+
+void store_sums_free(struct store_sums *s)
+{
+    buffer_deinit(&s->list);
+    memset(s, 0, sizeof(*s));
+}
+
+static uint64_t behind_ms(const struct store_sum *s, uint64_t now_ms)
+{
+    return now_ms > s->complete_ms ? now_ms - s->complete_ms : 0;
+}
+
+const char *store_behind(const struct store_sum *s, uint64_t now_ms, char text[SPAN_TEXT_SIZE])
+{
+    return s->complete_ms == 0 ? "?" : span_format(behind_ms(s, now_ms), text);
+}
+
+json_t *store_sum_json(const struct store_sum *s, uint64_t now_ms)
+{
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}",
+                     "store", json_text(s->store), "site", json_text_or_null(s->site), "shard",
+                     json_text(s->shard_name), "reported_up_to", json_time(s->complete_ms),
+                     "behind_seconds", json_seconds(s->complete_ms != 0, behind_ms(s, now_ms)),
+                     "heard", json_time(s->heard_ms), "mailboxes", json_count(s->mailboxes),
+                     "messages", json_count(s->messages), "size_bytes", json_count(s->bytes),
+                     "messages_only_there", json_count(s->sole_messages), "bytes_only_there",
+                     json_count(s->sole_bytes), "messages_missing", json_count(s->missing_messages),
+                     "bytes_missing", json_count(s->missing_bytes), "messages_diverged",
+                     json_count(s->diverged));
+}
+
+static const struct column columns[] = {{"STORE", "store", AS_IS},
+                                        {"SITE", "site", AS_IS},
+                                        {"SHARD", "shard", AS_IS},
+                                        {"BEHIND", "behind_seconds", AS_SPAN},
+                                        {"MAILBOXES", "mailboxes", AS_IS},
+                                        {"MESSAGES", "messages", AS_IS},
+                                        {"SIZE", "size_bytes", AS_SIZE},
+                                        {"ONLY HERE", "messages_only_there", AS_IS},
+                                        {"MISSING", "messages_missing", AS_IS},
+                                        {0}};
+
+enum status run_store_list(struct ctl *c)
+{
+    struct store_sums sums;
+    struct screen *s = ctl_screen(c, "stores");
+    char text[SPAN_TEXT_SIZE];
+    uint64_t now_ms = clock_wall_ms(&clock_system);
+    enum status status = store_sums_fetch(c, c->arguments.options.all, &sums);
+    screen_table(s, "stores", columns);
+    for (unsigned i = 0; i < sums.n; i++) {
+        screen_row(s, store_sum_json(&sums.of[i], now_ms));
+    }
+    screen_summary(s, "%s of %s (%s)", COUNT(sums.messages, "message", "messages"),
+                   COUNT(sums.mailboxes, "mailbox", "mailboxes"), size_format(sums.bytes, text));
+    store_sums_free(&sums);
+    return status;
+}

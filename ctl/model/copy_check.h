@@ -1,0 +1,25 @@
+/* What would go wrong when the mail of one store is copied to another. Pure.
+ *
+ * Each finding becomes a message COPY_CHECK in the screen, with what to do. Without a message
+ * nothing would be lost. */
+#ifndef MQ_CTL_MODEL_COPY_CHECK_H
+#define MQ_CTL_MODEL_COPY_CHECK_H
+
+#include "ctl/output/screen.h"
+#include "proto/store_facts.h"
+
+struct copy_store {
+    char name[TEXT_NAME_SIZE];  /* as sentences have it (text_name) */
+    const Mq__FeedStatus *feed; /* of a host of this store; NULL: none speaks */
+    uint64_t homes;             /* users who are at home there */
+    uint64_t sole_bytes;        /* mail that no other site has */
+    /* Those of `homes` whom the other store does not know, and one of them. */
+    uint64_t unknown;
+    char unknown_user[256];
+    struct store_facts facts; /* that the feed has sent */
+};
+
+/* Both ways. When nothing is known of a store, it says only this. */
+void copy_check_pair(const struct copy_store *a, const struct copy_store *b, struct screen *s);
+
+#endif

@@ -1,0 +1,15 @@
+/* Shows what may be lost with a site: how far the records lag behind its mail stores, and which
+ * mail only that site has. Each of these is one line. The numbers come from the counters that the
+ * leaders put into the view. Pure, except that it writes to the screen. */
+#ifndef MQ_CTL_MODEL_RPO_H
+#define MQ_CTL_MODEL_RPO_H
+
+#include "ctl/model/cluster_view.h"
+#include "ctl/output/screen.h"
+
+/* A note for each site whose mail is not all copied, and "mail" in the data. */
+void rpo_show_lag(const struct cluster_view *v, struct screen *s);
+/* Lines, and "rpo" in the data. */
+void rpo_show(const struct cluster_view *v, struct screen *s);
+
+#endif

@@ -1,0 +1,87 @@
+/* The settings of mailfeed: one INI file and one table (feed_config_table), which is also the
+ * example that --print-config shows. All rooms of the feed read them. */
+#ifndef MQ_MAILHOST_BASE_FEED_CONFIG_H
+#define MQ_MAILHOST_BASE_FEED_CONFIG_H
+
+#include "base/error.h"
+#include "base/identity.h"
+#include "base/settings.h"
+#include "proto/store_facts.h"
+#include "proto/tls.h"
+
+#define FEED_PATH_MAX 512
+
+enum feed_enabled { FEED_ENABLED_AUTO, FEED_ENABLED_YES, FEED_ENABLED_NO };
+enum feed_mass_deletions { MASS_DELETIONS_HOLD, MASS_DELETIONS_DELETE };
+enum feed_inbox_replaced { INBOX_REPLACED_HOLD, INBOX_REPLACED_DELETE };
+
+struct copy_limits { /* 0: none */
+    uint64_t runs, bytes_per_s, cpu_percent;
+};
+
+/* Of the namespace with the INBOX. */
+struct folder_names {
+    char prefix[STORE_PREFIX_SIZE];
+    char separator; /* 0: not known yet */
+};
+
+struct feed_config {
+    char store[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1],
+        host[NAME_MAX_BYTES + 1]; /* as its certificate says */
+    struct setting_list nodes;    /* NAME@host:port */
+    char cluster_id[UUID_TEXT_SIZE];
+    char user[NAME_MAX_BYTES + 1]; /* that the feed becomes when it is started by root */
+    char ca[FEED_PATH_MAX], certificate[FEED_PATH_MAX], key[FEED_PATH_MAX];
+    char revoked[FEED_PATH_MAX]; /* empty: none */
+    char doveadm[FEED_PATH_MAX], doveadm_config[FEED_PATH_MAX], users_file[FEED_PATH_MAX];
+    struct setting_list users, exclude_users; /* patterns of names; users: none stands for all */
+    struct setting_list exclude;              /* beginnings of names, as doveadm prints them */
+    char hints[128];                          /* loopback address:port or unix:/path; empty: none */
+    int mass_deletions;                       /* enum feed_mass_deletions */
+    int inbox_replaced;                       /* enum feed_inbox_replaced */
+    bool iterate, dovecot, postfix;           /* dovecot, postfix: follow it */
+    uint64_t sweep_interval_ms, pull_deadline_ms, locked_after_ms, report_deadline_ms, lease_ttl_ms;
+    uint64_t sweep_cpu; /* percent of one processor */
+    uint64_t imap_children_max, users_max;
+    int postfix_enabled;                    /* enum feed_enabled; `postfix` is what follows */
+    struct setting_list config_directories; /* of Postfix instances; none: postmulti says */
+    char postqueue[FEED_PATH_MAX], postconf[FEED_PATH_MAX], postmulti[FEED_PATH_MAX];
+    char queue_log[FEED_PATH_MAX], journalctl[FEED_PATH_MAX];
+    uint64_t queue_interval_ms, queue_deadline_ms;
+    char copy_to[SETTING_ITEM_MAX]; /* STORE@host:port; empty: the cluster says it */
+    /* The partner now (feed_config_pair). Only this store may copy its mail here. Empty: none. */
+    char copy_store[NAME_MAX_BYTES + 1];
+    char copy_address[SETTING_ITEM_MAX];
+    char copy_listen[128]; /* address:port */
+    uint32_t copy_port;    /* its port */
+    struct copy_limits copy_limits, busy_limits;
+    char busy_hours[16];
+    unsigned busy_from_minute, busy_to_minute; /* its parts, of the local day; equal: never */
+    struct setting_list important_users;       /* patterns */
+    struct setting_list copy_namespaces;       /* PREFIX, or PREFIX=USER */
+    struct folder_names names;                 /* no setting: the feed learns them from Dovecot */
+    struct uuid cluster;                       /* of cluster_id; zero = any */
+    int helper; /* the socket to the process that runs doveadm, see helper.h */
+};
+
+/* Reads and checks everything that can be checked without opening a connection. INVALID, or an
+ * error of settings_load_file(). */
+enum status feed_config_load(const char *file, struct feed_config *out_c, struct error *e);
+/* Reads the certificate, which says what host this is, where it stands and which store it serves.
+ * INVALID when it is not a mail host's. out_tls is the caller's. Other errors as
+ * tls_context_new(). */
+enum status feed_config_identify(struct feed_config *c, struct tls_context **out_tls,
+                                 struct error *e);
+/* Sets the partner. to: STORE@host:port. false: it is none, and there is no partner now. */
+bool feed_config_pair(struct feed_config *c, const char *to);
+/* The prefix of the public namespace that counts as mail of this user. false: there is none. */
+bool feed_config_public(const struct feed_config *c, const char *user, char out[SETTING_ITEM_MAX]);
+/* Does the mailbox lie there? name: as doveadm prints it. */
+bool feed_config_is_public(const struct feed_config *c, const char *user, const char *name);
+/* The prefixes of the user's namespaces that are copied besides that of the INBOX. */
+void feed_config_namespaces(const struct feed_config *c, const char *user,
+                            struct setting_list *out);
+extern const struct setting feed_config_table[];
+extern const size_t feed_config_table_n;
+
+#endif

@@ -1,0 +1,62 @@
+/* What a feed has to complain of now, for an administrator who reads `clusterctl status`: a bounded
+ * list. Pure.
+ *
+ * Happy path: whoever meets a problem raises it, each time it meets it again; whoever sees it gone
+ * clears it, by (kind, object). A problem keeps the time when it was first raised; its parameters
+ * are those of the last time. proto/words.c says what each means, and what to do.
+ * Full: a new problem is not taken and `more` is set until one is cleared; as problems are raised
+ * again while they last, it gets in then. */
+#ifndef MQ_MAILHOST_BASE_PROBLEM_H
+#define MQ_MAILHOST_BASE_PROBLEM_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/words.h"
+
+#define PROBLEMS_MAX        16u
+#define PROBLEM_OBJECT_SIZE 256u /* longer ones are cut; two that differ behind the cut are one */
+#define PROBLEM_NAME_SIZE   200u
+
+/* The parameters, in the order of the sentence. A name is borrowed for the call. */
+struct problem_facts {
+    enum problem_cause cause;
+    const char *names[PROBLEM_NAMES_MAX];
+    uint64_t numbers[PROBLEM_NUMBERS_MAX];
+};
+
+struct problem {
+    enum problem_kind kind;
+    enum problem_cause cause;
+    char object[PROBLEM_OBJECT_SIZE]; /* a user, a Postfix instance, its directory, or empty */
+    char names[PROBLEM_NAMES_MAX][PROBLEM_NAME_SIZE];
+    uint64_t numbers[PROBLEM_NUMBERS_MAX];
+    uint64_t since_ms; /* Unix time */
+};
+
+struct problems {
+    struct problem items[PROBLEMS_MAX]; /* in the order in which they were raised */
+    uint32_t n;
+    bool more;        /* there are others, for which was no room */
+    uint64_t version; /* +1 when one comes or goes */
+};
+
+/* Zeroed memory is an empty list. now_ms: Unix time. */
+void problem_raise(struct problems *t, enum problem_kind kind, const char *object, uint64_t now_ms,
+                   const struct problem_facts *facts);
+/* false: there is no such problem. */
+bool problem_clear(struct problems *t, enum problem_kind kind, const char *object);
+/* NULL: not there. */
+const struct problem *problem_find(const struct problems *t, enum problem_kind kind,
+                                   const char *object);
+
+/* As it is sent; borrows from x. */
+struct problem_message {
+    Mq__FeedProblem row;
+    char *names[PROBLEM_NAMES_MAX];
+};
+void problem_encode(const struct problem *x, struct problem_message *out);
+/* What `clusterctl` will say of it, for the log. */
+void problem_words(enum problem_kind kind, const struct problem_facts *facts, struct words *out);
+
+#endif

@@ -1,0 +1,88 @@
+/* QueryMailboxes or QueryMessages, page after page. */
+#include "mailhost/cluster/user_record.h"
+
+#include <string.h>
+
+#define NEW_MS 600000u
+
+static void on_answer(struct call *c);
+
+/* last: the page before; NULL: this is the first. */
+static enum status ask_page(struct user_record *r, const Mq__QueryResult *last)
+{
+    Mq__Query q = MQ__QUERY__INIT;
+    Mq__QueryMailboxes boxes = MQ__QUERY_MAILBOXES__INIT;
+    Mq__QueryMessages messages = MQ__QUERY_MESSAGES__INIT;
+    if (r->mailbox != NULL) {
+        messages.user = (char *)r->user;
+        messages.mailbox = (ProtobufCBinaryData){sizeof(r->mailbox->bytes),
+                                                 (uint8_t *)(uintptr_t)r->mailbox->bytes};
+        messages.after_uid = last != NULL ? last->messages[last->n_messages - 1]->message->uid : 0;
+        messages.expunged = true;
+        q.body_case = MQ__QUERY__BODY_MESSAGES;
+        q.messages = &messages;
+    } else {
+        boxes.user = (char *)r->user;
+        boxes.after = last != NULL ? last->mailboxes[last->n_mailboxes - 1]->guid : boxes.after;
+        q.body_case = MQ__QUERY__BODY_MAILBOXES;
+        q.mailboxes = &boxes;
+    }
+    r->call = (struct call){
+        .user = r->user, .deadline_ms = USER_RECORD_MS_MAX, .done = on_answer, .arg = r};
+    return call_start(&r->call, r->uplink, &q.base);
+}
+
+bool user_record_page_valid(const struct user_record *r, const Mq__QueryResult *page)
+{
+    for (size_t i = 0; i < page->n_messages; i++) {
+        if (page->messages[i]->message == NULL) {
+            return false;
+        }
+    }
+    return !page->more || (r->mailbox != NULL ? page->n_messages : page->n_mailboxes) > 0;
+}
+
+static void on_answer(struct call *c)
+{
+    struct user_record *r = c->arg;
+    const Mq__QueryResult *page = c->rows;
+    enum status s = page == NULL || user_record_page_valid(r, page) ? c->status : STATUS_MALFORMED;
+    if (s == OK && r->page(r, page) && page->more) {
+        s = ask_page(r, page);
+    }
+    if (!c->waits) {
+        r->done(r, s);
+    }
+}
+
+void user_record_ask(struct user_record *r)
+{
+    enum status s = ask_page(r, NULL);
+    if (s != OK) {
+        r->done(r, s);
+    }
+}
+
+enum status user_record_confirm(struct call *call, struct uplink *uplink, Mq__HomeConfirm *m)
+{
+    Mq__Command c = MQ__COMMAND__INIT;
+    c.body_case = MQ__COMMAND__BODY_HOME_CONFIRM;
+    c.home_confirm = m;
+    call->user = m->user;
+    return call_start(call, uplink, &c.base);
+}
+
+const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store)
+{
+    for (size_t i = 0; i < m->n_stores; i++) {
+        if (strcmp(m->stores[i]->store, store) == 0 && m->stores[i]->present) {
+            return m->stores[i];
+        }
+    }
+    return NULL;
+}
+
+bool user_record_is_new(const Mq__QueryResult *r)
+{
+    return r->home != NULL && r->home->arrived && r->applied_ms < r->home->since_ms + NEW_MS;
+}

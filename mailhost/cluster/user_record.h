@@ -1,0 +1,39 @@
+/* What the record has of one user's mailboxes: which store is the home, and what each store has. A
+ * request: asked once, answered once, in pages. Or, with `mailbox`, the messages of one of them,
+ * also those that are gone.
+ *
+ *   user_record_ask -> page() for each page, until it returns false -> done() once
+ *
+ * The cluster answers with its newest state, or not at all. */
+#ifndef MQ_MAILHOST_CLUSTER_USER_RECORD_H
+#define MQ_MAILHOST_CLUSTER_USER_RECORD_H
+
+#include "mailhost/cluster/call.h"
+
+#define USER_RECORD_MS_MAX 5000u /* for each page */
+
+struct user_record {
+    /* Set by the owner before; borrowed. */
+    struct uplink *uplink;
+    const char *user;
+    const struct uuid *mailbox; /* NULL: all of them */
+    /* Returns whether it wants the next page. */
+    bool (*page)(struct user_record *r, const Mq__QueryResult *result);
+    void (*done)(struct user_record *r, enum status status);
+    void *arg;
+    struct call call; /* unless it waits, the memory is the owner's */
+};
+
+void user_record_ask(struct user_record *r);
+/* Is each row whole, and can the next page be asked for? Otherwise done() gets MALFORMED, because a
+ * part of the record must not pass for all of it. Pure. */
+bool user_record_page_valid(const struct user_record *r, const Mq__QueryResult *page);
+/* Submits the command, with the errors of call_start(): CLOSED, FULL, TOO_BIG, NO_MEMORY. */
+enum status user_record_confirm(struct call *call, struct uplink *uplink, Mq__HomeConfirm *m);
+/* The row of a store that has the mailbox now, or NULL. */
+const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store);
+/* True while the record of a user who has come from another shard is new. It cannot show yet that
+ * the home has lost mail, so nothing is deleted at the copy. */
+bool user_record_is_new(const Mq__QueryResult *r);
+
+#endif

@@ -1,0 +1,728 @@
+#include "mailhost/copy/deletion_filter.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+
+void deletion_filter_init(struct deletion_filter *b, const struct deletion_filter_mailbox *known,
+                          size_t n, bool held)
+{
+    *b = (struct deletion_filter){.known = known, .known_n = n, .held = held};
+    dsync_stream_init(&b->home);
+    dsync_stream_init(&b->copy);
+    buffer_init(&b->states, DELETION_FILTER_FOLDERS_MAX * sizeof(struct deletion_filter_folder));
+    buffer_init(&b->home_tree, DELETION_FILTER_FOLDERS_MAX * sizeof(struct deletion_filter_folder));
+    buffer_init(&b->copy_tree, DELETION_FILTER_FOLDERS_MAX * sizeof(struct deletion_filter_folder));
+    buffer_init(&b->names, DELETION_FILTER_NAMES_MAX);
+    buffer_init(&b->unsubscribed, DELETION_FILTER_NAMES_MAX);
+    buffer_init(&b->tail, DELETION_FILTER_TAIL_MAX);
+    buffer_init(&b->fill, DELETION_FILTER_FILL_MAX);
+    buffer_init(&b->waiting, DELETION_FILTER_WAITING_MAX);
+}
+
+void deletion_filter_deinit(struct deletion_filter *b)
+{
+    struct buffer *const buffers[] = {&b->states, &b->home_tree, &b->copy_tree,
+                                      &b->names,  &b->deleted,   &b->unsubscribed,
+                                      &b->tail,   &b->waiting,   &b->fill};
+    for (size_t i = 0; i < sizeof(buffers) / sizeof(*buffers); i++) {
+        buffer_deinit(buffers[i]);
+    }
+    dsync_stream_deinit(&b->home);
+    dsync_stream_deinit(&b->copy);
+}
+
+static enum status end_run(struct deletion_filter *b, enum deletion_filter_end end,
+                           const char *format, ...) __attribute__((format(printf, 3, 4)));
+static enum status end_run(struct deletion_filter *b, enum deletion_filter_end end,
+                           const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    b->end = end;
+    text_format_list(b->why, sizeof(b->why), format, arguments);
+    va_end(arguments);
+    text_cut(b->why, sizeof(b->why));
+    return STATUS_CONFLICT;
+}
+
+static enum status pass(struct deletion_filter *b, const struct dsync_item *item,
+                        struct buffer *out)
+{
+    (void)b;
+    return buffer_append(out, item->raw.data, item->raw.size);
+}
+
+/* ---- folders ---- */
+
+#define GUID_DIGITS (UUID_TEXT_SIZE - 1)
+
+static bool read_guid(struct bytes value, struct uuid *out_guid)
+{
+    char text[UUID_TEXT_SIZE] = "";
+    if (value.size == GUID_DIGITS) {
+        memcpy(text, value.data, GUID_DIGITS);
+    }
+    return uuid_parse(text, out_guid);
+}
+
+/* The GUID is the first member of struct deletion_filter_folder and of struct
+ * deletion_filter_mailbox. */
+static int compare_guids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct uuid));
+}
+
+static size_t count(const struct buffer *folders)
+{
+    return folders->size / sizeof(struct deletion_filter_folder);
+}
+
+static void sort(struct buffer *folders)
+{
+    if (folders->size > 0) {
+        qsort(folders->data, count(folders), sizeof(struct deletion_filter_folder), compare_guids);
+    }
+}
+
+static const struct deletion_filter_folder *find(const struct buffer *folders,
+                                                 const struct uuid *guid)
+{
+    return folders->size == 0 ? NULL
+                              : bsearch(guid, folders->data, count(folders),
+                                        sizeof(struct deletion_filter_folder), compare_guids);
+}
+
+static const struct deletion_filter_mailbox *find_known(const struct deletion_filter *b,
+                                                        const struct uuid *guid)
+{
+    return b->known_n == 0 ? NULL
+                           : bsearch(guid, b->known, b->known_n, sizeof(*b->known), compare_guids);
+}
+
+/* A node of a tree. Directories without mail have no GUID. */
+static enum status add_node(struct deletion_filter *b, struct buffer *tree,
+                            const struct dsync_item *item)
+{
+    struct deletion_filter_folder f = {.name_at = (uint32_t)b->names.size};
+    struct bytes name = item->value[ITEM_NAME];
+    if (item->value[ITEM_MAILBOX].data == NULL) {
+        return OK;
+    }
+    f.name_n = (uint32_t)name.size;
+    if (!read_guid(item->value[ITEM_MAILBOX], &f.guid) || name.size == 0 ||
+        !dsync_number(item->value[ITEM_UIDNEXT], &f.uidnext)) {
+        return STATUS_MALFORMED;
+    }
+    enum status status = buffer_append(&b->names, name.data, name.size);
+    return status != OK ? status : buffer_append(tree, &f, sizeof(f));
+}
+
+static struct bytes name_of(const struct deletion_filter *b, const struct deletion_filter_folder *f)
+{
+    return (struct bytes){b->names.data + f->name_at, f->name_n};
+}
+
+/* For a sentence. */
+static const char *folder_name(const struct deletion_filter *b, const struct uuid *guid,
+                               char out[TEXT_NAME_SIZE])
+{
+    static const char separator[] = "\001t";
+    char text[DELETION_FILTER_WHY_MAX], shown[TEXT_NAME_SIZE];
+    const struct deletion_filter_folder *f = find(&b->copy_tree, guid);
+    f = f != NULL ? f : find(&b->home_tree, guid);
+    uuid_format(guid, text);
+    struct bytes name = f == NULL ? (struct bytes){0} : name_of(b, f);
+    for (size_t i = 0, n = 0; i < name.size && n < sizeof(text) - 1; i++) {
+        bool separates = i + 1 < name.size && memcmp(name.data + i, separator, 2) == 0;
+        text[n++] = separates ? '/' : (char)name.data[i];
+        text[n] = '\0';
+        i += separates;
+    }
+    snprintf(out, TEXT_NAME_SIZE, "%s", text_name(text, shown)); /* it may return `text` */
+    return out;
+}
+
+/* ---- what the home has lost ---- */
+
+/* Since the record was written. */
+static uint64_t lost_since(const struct deletion_filter_mailbox *known,
+                           const struct deletion_filter_folder *now)
+{
+    if (known == NULL) {
+        return 0;
+    }
+    int64_t then = (int64_t)known->home_uidnext - (int64_t)known->home_messages;
+    int64_t gone = (int64_t)now->uidnext - (int64_t)now->messages;
+    return gone > then ? (uint64_t)(gone - then) : 0;
+}
+
+/* The totals at home after the last run. Without a common message, dsync compares all. */
+static enum status on_state(struct deletion_filter *b, const struct dsync_item *item,
+                            struct buffer *out)
+{
+    struct deletion_filter_folder f = {0};
+    uint64_t last_uid;
+    if (!read_guid(item->value[ITEM_MAILBOX], &f.guid) ||
+        !dsync_number(item->value[ITEM_LAST_UID], &last_uid) || last_uid >= UINT32_MAX ||
+        !dsync_number(item->value[ITEM_LAST_MESSAGES], &f.messages) || f.messages > UINT32_MAX) {
+        return STATUS_MALFORMED;
+    }
+    f.uidnext = last_uid + 1;
+    enum status status = OK;
+    if (last_uid > 0) {
+        b->lost += lost_since(find_known(b, &f.guid), &f);
+        status = buffer_append(&b->states, &f, sizeof(f));
+    }
+    return status != OK ? status : pass(b, item, out);
+}
+
+static enum status read_box(const struct dsync_item *item, struct deletion_filter_folder *out_box)
+{
+    struct deletion_filter_folder f = {0};
+    if (!read_guid(item->value[ITEM_MAILBOX], &f.guid) ||
+        !dsync_number(item->value[ITEM_UIDNEXT], &f.uidnext) || f.uidnext > UINT32_MAX ||
+        !dsync_number(item->value[ITEM_MESSAGES], &f.messages) || f.messages > f.uidnext) {
+        return STATUS_MALFORMED;
+    }
+    *out_box = f;
+    return OK;
+}
+
+static enum status on_box(struct deletion_filter *b, const struct dsync_item *item,
+                          struct buffer *out)
+{
+    enum status status = read_box(item, &b->home_box);
+    if (status != OK) {
+        return status;
+    }
+    struct bytes modseq = item->value[ITEM_HIGHESTMODSEQ];
+    snprintf(b->home_modseq, sizeof(b->home_modseq), "%.*s", (int)modseq.size,
+             (const char *)modseq.data);
+    const struct deletion_filter_mailbox *known = find_known(b, &b->home_box.guid);
+    const struct deletion_filter_folder *state = find(&b->states, &b->home_box.guid);
+    b->lost -= state == NULL ? 0 : lost_since(known, state);
+    b->lost += lost_since(known, &b->home_box);
+    b->copy_box = (struct deletion_filter_folder){0};
+    b->mode = DELETION_FILTER_JUDGE;
+    return pass(b, item, out);
+}
+
+static enum status judge_losses(struct deletion_filter *b,
+                                const struct deletion_filter_folder *state)
+{
+    char name[TEXT_NAME_SIZE];
+    const struct deletion_filter_folder *box = &b->home_box;
+    if (state != NULL && b->copy_box.messages > state->messages) {
+        return end_run(b, DELETION_FILTER_STALE,
+                       "%s still has messages in the copy that the home lost before the last run",
+                       folder_name(b, &box->guid, name));
+    }
+    const struct deletion_filter_mailbox *known = find_known(b, &box->guid);
+    if (known == NULL) {
+        return end_run(b, DELETION_FILTER_HOME_LOST,
+                       "the home has %s, and the record does not know that",
+                       folder_name(b, &box->guid, name));
+    }
+    if (box->uidnext < known->home_uidnext) {
+        return end_run(b, DELETION_FILTER_HOME_LOST,
+                       "UIDNEXT of %s is %" PRIu64 " at home, and %" PRIu32 " in the record",
+                       folder_name(b, &box->guid, name), box->uidnext, known->home_uidnext);
+    }
+    if (lost_since(known, box) > 0 && b->lost > DELETION_FILTER_SLACK) {
+        return end_run(b, DELETION_FILTER_HOME_LOST,
+                       "%" PRIu64
+                       " messages that the record has at home are gone there, "
+                       "the last ones from %s",
+                       b->lost, folder_name(b, &box->guid, name));
+    }
+    b->mode = DELETION_FILTER_PASS;
+    return OK;
+}
+
+/* Before the first change of a mailbox. BUSY: the messages of the copy are needed. */
+static enum status judge(struct deletion_filter *b)
+{
+    const struct deletion_filter_folder *state = find(&b->states, &b->home_box.guid);
+    if (!uuid_equal(&b->home_box.guid, &b->copy_box.guid)) {
+        return STATUS_MALFORMED; /* the home must have seen the copy's totals */
+    }
+    if (b->copy_box.messages == 0) {
+        b->mode = DELETION_FILTER_PASS;
+        return OK;
+    }
+    if (!b->held) {
+        return judge_losses(b, state);
+    }
+    /* With a state, the list has only what has changed since, and dsync fails if it has more. */
+    if (state != NULL) {
+        b->mode = DELETION_FILTER_DROP;
+        return OK;
+    }
+    b->mode = DELETION_FILTER_FILL;
+    buffer_clear(&b->fill);
+    b->fill_at = 0;
+    b->fill_uid = 0;
+    b->wanted = b->home_box.guid;
+    b->asking = true;
+    return STATUS_BUSY;
+}
+
+/* ---- the changes of a mailbox ---- */
+
+/* `fill` has a UID, an escaped GUID and a line feed for each message. */
+enum status deletion_filter_fill(struct deletion_filter *b, uint32_t uid, struct bytes guid)
+{
+    if (uid <= b->fill_uid) {
+        return STATUS_INVALID;
+    }
+    b->fill_uid = uid;
+    enum status status = buffer_append(&b->fill, &uid, sizeof(uid));
+    status = status != OK ? status : dsync_escape(guid, &b->fill);
+    return status != OK ? status : buffer_append(&b->fill, "\n", 1);
+}
+
+static enum status write_saved(const struct deletion_filter *b, uint32_t uid, struct bytes guid,
+                               struct buffer *out)
+{
+    char number[16];
+    size_t number_n = (size_t)snprintf(number, sizeof(number), "%" PRIu32, uid);
+    struct bytes value[ITEM_FIELDS] = {[ITEM_TYPE] = {(const uint8_t *)"s", 1},
+                                       [ITEM_UID] = {(const uint8_t *)number, number_n},
+                                       [ITEM_GUID] = guid};
+    return dsync_stream_write(&b->home, 'C', value, out);
+}
+
+/* Puts in what the copy has before `uid`, the home's next change. at: the message `uid`, too. */
+static enum status fill_up(struct deletion_filter *b, uint64_t uid, bool at, struct buffer *out)
+{
+    enum status status = OK;
+    const uint8_t *end = b->fill.data + b->fill.size;
+    while (b->fill_at < b->fill.size && status == OK) {
+        uint32_t next;
+        const uint8_t *guid = b->fill.data + b->fill_at + sizeof(next);
+        memcpy(&next, guid - sizeof(next), sizeof(next));
+        if (next > uid) {
+            break;
+        }
+        const uint8_t *line_end = memchr(guid, '\n', (size_t)(end - guid));
+        b->fill_at = (size_t)(line_end - b->fill.data) + 1;
+        if (next < uid || at) {
+            status = write_saved(b, next, (struct bytes){guid, (size_t)(line_end - guid)}, out);
+        }
+    }
+    return status;
+}
+
+#define FLAGS_ALL 0x1fu /* without \Recent */
+
+/* A message that both sides have, in a run without a state. */
+static enum status pass_flags(struct deletion_filter *b, const struct dsync_item *item,
+                              struct buffer *out)
+{
+    char flags[16] = "", added[16], removed[16];
+    struct bytes value[ITEM_FIELDS];
+    memcpy(value, item->value, sizeof(value));
+    if (value[ITEM_FLAGS].size > 0 && value[ITEM_FLAGS].size < sizeof(flags)) {
+        memcpy(flags, value[ITEM_FLAGS].data, value[ITEM_FLAGS].size);
+    }
+    unsigned has = (unsigned)strtoul(flags, NULL, 16) & FLAGS_ALL;
+    int added_n = snprintf(added, sizeof(added), "%x", has);
+    int removed_n = snprintf(removed, sizeof(removed), "%x", FLAGS_ALL & ~has);
+    value[ITEM_FLAGS_ADDED] = (struct bytes){(uint8_t *)added, (size_t)added_n};
+    value[ITEM_FLAGS_REMOVED] = (struct bytes){(uint8_t *)removed, (size_t)removed_n};
+    value[ITEM_MODSEQ] = (struct bytes){(uint8_t *)b->home_modseq, strlen(b->home_modseq)};
+    return dsync_stream_write(&b->home, 'C', value, out);
+}
+
+static enum status on_change(struct deletion_filter *b, const struct dsync_item *item,
+                             struct buffer *out)
+{
+    uint64_t uid = UINT64_MAX;
+    struct bytes type = item->value[ITEM_TYPE];
+    bool ends = item->kind == ITEM_END;
+    bool expunge = type.size == 1 && type.data[0] == 'e';
+    if (!ends && (type.size != 1 || memchr("esf", type.data[0], 3) == NULL ||
+                  !dsync_number(item->value[ITEM_UID], &uid))) {
+        return STATUS_MALFORMED;
+    }
+    enum status status = b->mode == DELETION_FILTER_JUDGE ? judge(b) : OK;
+    if (status == OK && b->mode == DELETION_FILTER_FILL) {
+        status = fill_up(b, uid, expunge, out);
+    }
+    if (status != OK || (expunge && b->mode != DELETION_FILTER_PASS)) {
+        return status;
+    }
+    bool whole = b->follows && !ends && !expunge && find(&b->states, &b->home_box.guid) == NULL;
+    return whole ? pass_flags(b, item, out) : pass(b, item, out);
+}
+
+/* ---- the trees of folders ---- */
+
+/* Later than any change of the copy. */
+static const struct bytes far_future = {(const uint8_t *)"9999999999", 10};
+
+static enum status on_home_node(struct deletion_filter *b, const struct dsync_item *item,
+                                struct buffer *out)
+{
+    struct bytes value[ITEM_FIELDS];
+    (void)out;
+    memcpy(value, item->value, sizeof(value));
+    value[ITEM_RENAMED] = value[ITEM_SUBSCRIPTION] = far_future;
+    /* Maildir++ and Dovecot 2.4 would make a mailbox of a directory that only holds folders. */
+    if (value[ITEM_MAILBOX].data == NULL) {
+        value[ITEM_EXISTENCE] = (struct bytes){(const uint8_t *)"n", 1};
+    }
+    enum status status = add_node(b, &b->home_tree, item);
+    return status != OK ? status : dsync_stream_write(&b->home, 'N', value, &b->tail);
+}
+
+/* A rename leaves the subscription to the old name behind, and the home may never have known that
+ * name. So each subscription without a mailbox ends, unless the home's tree then names it again. */
+static enum status on_copy_node(struct deletion_filter *b, const struct dsync_item *item)
+{
+    const struct bytes *node = item->value;
+    if (node[ITEM_MAILBOX].data != NULL || node[ITEM_SUBSCRIBED].data == NULL) {
+        return add_node(b, &b->copy_tree, item);
+    }
+    struct bytes value[ITEM_FIELDS] = {[ITEM_NAME] = node[ITEM_NAME],
+                                       [ITEM_EXISTENCE] = {(const uint8_t *)"n", 1},
+                                       [ITEM_SUBSCRIPTION] = far_future};
+    return dsync_stream_write(&b->home, 'N', value, &b->unsubscribed);
+}
+
+static enum status on_home_tree(struct deletion_filter *b, const struct dsync_item *item,
+                                struct buffer *out)
+{
+    (void)out;
+    return pass(b, item, &b->tail);
+}
+
+/* Appends a list "HASH time HASH time", with far_future for each time. */
+static enum status postdate(struct bytes list, struct buffer *out)
+{
+    enum status status = OK;
+    bool in_time = false;
+    for (size_t i = 0; i < list.size && status == OK; i++) {
+        bool blank = list.data[i] == ' ';
+        status = blank || !in_time ? buffer_append(out, &list.data[i], 1) : OK;
+        in_time = in_time != blank;
+        if (status == OK && blank && in_time) {
+            status = buffer_append(out, far_future.data, far_future.size);
+        }
+    }
+    return status;
+}
+
+/* UNSUBSCRIBES has the names that are neither subscribed nor a folder at home any more. */
+static enum status on_deletes(struct deletion_filter *b, const struct dsync_item *item,
+                              struct buffer *out)
+{
+    struct bytes value[ITEM_FIELDS];
+    struct buffer unsubscribes = {0};
+    (void)out;
+    sort(&b->states);
+    sort(&b->home_tree);
+    memcpy(value, item->value, sizeof(value));
+    if (b->held) {
+        value[ITEM_MAILBOXES] = value[ITEM_DIRS] = (struct bytes){0};
+    }
+    enum status status =
+        buffer_append(&b->deleted, value[ITEM_MAILBOXES].data, value[ITEM_MAILBOXES].size);
+    status = status != OK ? status : postdate(value[ITEM_UNSUBSCRIBES], &unsubscribes);
+    value[ITEM_UNSUBSCRIBES] = (struct bytes){unsubscribes.data, unsubscribes.size};
+    status = status != OK ? status : dsync_stream_write(&b->home, 'D', value, &b->tail);
+    buffer_deinit(&unsubscribes);
+    return status;
+}
+
+/* "GUID time GUID time" */
+static enum status judge_deletes(struct deletion_filter *b)
+{
+    struct uuid guid;
+    char name[TEXT_NAME_SIZE];
+    const uint8_t *at = b->deleted.data, *end = at + b->deleted.size;
+    while (at < end) {
+        const uint8_t *time = memchr(at, ' ', (size_t)(end - at));
+        if (time == NULL || !read_guid((struct bytes){at, (size_t)(time - at)}, &guid)) {
+            return STATUS_MALFORMED;
+        }
+        if (find(&b->copy_tree, &guid) != NULL && find_known(b, &guid) != NULL) {
+            return end_run(b, DELETION_FILTER_HOME_LOST,
+                           "the home has deleted %s, and the record still has it there",
+                           folder_name(b, &guid, name));
+        }
+        at = memchr(time + 1, ' ', (size_t)(end - time - 1));
+        at = at == NULL ? end : at + 1;
+    }
+    return OK;
+}
+
+/* Lets the copy rename a folder to NAME-GUID. */
+static enum status put_aside(struct deletion_filter *b, const struct deletion_filter_folder *f,
+                             struct buffer *out)
+{
+    char guid[UUID_TEXT_SIZE];
+    struct buffer name = {0};
+    struct bytes old = name_of(b, f);
+    uuid_format(&f->guid, guid);
+    b->renamed = true;
+    enum status status = buffer_append(&name, old.data, old.size);
+    status = status != OK ? status : buffer_append(&name, "-", 1);
+    status = status != OK ? status : buffer_append(&name, guid, GUID_DIGITS);
+    if (status == OK) {
+        struct bytes value[ITEM_FIELDS] = {[ITEM_NAME] = {name.data, name.size},
+                                           [ITEM_EXISTENCE] = {(const uint8_t *)"y", 1},
+                                           [ITEM_MAILBOX] = {(const uint8_t *)guid, GUID_DIGITS},
+                                           [ITEM_RENAMED] = far_future};
+        status = dsync_stream_write(&b->home, 'N', value, out);
+    }
+    buffer_deinit(&name);
+    return status;
+}
+
+/* Does the home use this folder's name for another one? */
+static bool name_is_taken(const struct deletion_filter *b, const struct deletion_filter_folder *f)
+{
+    struct bytes name = name_of(b, f);
+    const struct deletion_filter_folder *at = (const void *)b->home_tree.data;
+    for (size_t i = 0; i < count(&b->home_tree); i++) {
+        if (at[i].name_n == name.size &&
+            memcmp(name_of(b, &at[i]).data, name.data, name.size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A store writes '_' for a separator that it cannot have in a name. */
+static bool keeps_its_name(const struct deletion_filter *b, const struct deletion_filter_folder *f)
+{
+    const struct deletion_filter_folder *at_home = find(&b->home_tree, &f->guid);
+    struct bytes name = name_of(b, f), wanted = name_of(b, at_home != NULL ? at_home : f);
+    bool same = name.size == wanted.size;
+    for (size_t i = 0; same && i < name.size; i++) {
+        bool separator = wanted.data[i] == '.' || wanted.data[i] == '/';
+        same = name.data[i] == wanted.data[i] || (separator && name.data[i] == '_');
+    }
+    return same;
+}
+
+/* Both trees are complete. */
+static enum status judge_trees(struct deletion_filter *b, struct buffer *out)
+{
+    enum status status = b->copy_tree_whole ? judge_deletes(b) : STATUS_MALFORMED;
+    if (status == OK && count(&b->home_tree) > 0) { /* the end of an empty tree may have passed */
+        status = buffer_append(out, b->unsubscribed.data, b->unsubscribed.size);
+    }
+    const struct deletion_filter_folder *at = (const void *)b->copy_tree.data;
+    for (size_t i = 0; i < count(&b->copy_tree) && status == OK; i++) {
+        const struct deletion_filter_folder *f = &at[i];
+        b->renamed = b->renamed || !keeps_its_name(b, f);
+        if (f->uidnext <= 1 || find(&b->home_tree, &f->guid) != NULL || !name_is_taken(b, f)) {
+            continue; /* what never had mail may be merged; Dovecot makes each INBOX by itself */
+        }
+        struct bytes name = name_of(b, f);
+        status = name.size == 5 && memcmp(name.data, "INBOX", 5) == 0
+                     ? end_run(b, DELETION_FILTER_REPLACED,
+                               "the INBOX at home is another one than in the copy")
+                     : put_aside(b, f, out);
+    }
+    status = status != OK ? status : buffer_append(out, b->tail.data, b->tail.size);
+    buffer_clear(&b->tail);
+    return status;
+}
+
+/* ---- the streams ---- */
+
+static enum status on_hello(struct deletion_filter *b, const struct dsync_item *item,
+                            struct buffer *out)
+{
+    if (b->way != MAIL_TO_COPY && item->value[ITEM_RECEIVES].data != NULL) {
+        return end_run(b, DELETION_FILTER_BROKEN, "the home wants to write, and should only read");
+    }
+    if (b->way != MAIL_TO_COPY) {
+        return pass(b, item, out);
+    }
+    if (item->value[ITEM_RECEIVES].data == NULL || item->value[ITEM_KEEPS].data == NULL) {
+        return end_run(b, DELETION_FILTER_BROKEN,
+                       "the home runs another command than `doveadm sync -1`");
+    }
+    return pass(b, item, out);
+}
+
+/* What Dovecot at home sends, in this order. A mailbox that is alike on both sides, or that the
+ * copy has just lost, has no more than its B. If it was the last one, then the end of all mailboxes
+ * looks like the end of its attributes. */
+static const struct {
+    enum deletion_filter_phase phase;
+    char kind;
+    enum deletion_filter_phase next;
+    enum status (*take)(struct deletion_filter *b, const struct dsync_item *item,
+                        struct buffer *out);
+} steps[] = {
+    {DELETION_FILTER_HELLO, 'H', DELETION_FILTER_STATES, on_hello},
+    {DELETION_FILTER_STATES, 'S', DELETION_FILTER_STATES, on_state},
+    {DELETION_FILTER_STATES, ITEM_END, DELETION_FILTER_TREE, pass},
+    {DELETION_FILTER_STATES, 'N', DELETION_FILTER_TREE,
+     on_home_node}, /* a run without a state has no such list */
+    {DELETION_FILTER_TREE, 'N', DELETION_FILTER_TREE, on_home_node},
+    {DELETION_FILTER_TREE, ITEM_END, DELETION_FILTER_DELETES, on_home_tree},
+    {DELETION_FILTER_TREE, 'D', DELETION_FILTER_MAILBOXES,
+     on_deletes}, /* no state, and no folder at all */
+    {DELETION_FILTER_DELETES, 'D', DELETION_FILTER_MAILBOXES, on_deletes},
+    {DELETION_FILTER_MAILBOXES, 'B', DELETION_FILTER_ATTRIBUTES, on_box},
+    {DELETION_FILTER_MAILBOXES, ITEM_END, DELETION_FILTER_DONE, pass},
+    {DELETION_FILTER_ATTRIBUTES, 'B', DELETION_FILTER_ATTRIBUTES, on_box},
+    {DELETION_FILTER_ATTRIBUTES, 'A', DELETION_FILTER_ATTRIBUTES, pass},
+    {DELETION_FILTER_ATTRIBUTES, ITEM_END, DELETION_FILTER_CHANGES, pass},
+    {DELETION_FILTER_CHANGES, 'C', DELETION_FILTER_CHANGES, on_change},
+    {DELETION_FILTER_CHANGES, ITEM_END, DELETION_FILTER_MAILS, on_change},
+    {DELETION_FILTER_MAILS, 'M', DELETION_FILTER_MAILS, pass},
+    {DELETION_FILTER_MAILS, ITEM_END, DELETION_FILTER_COMMON, pass},
+    {DELETION_FILTER_COMMON, 'S', DELETION_FILTER_MAILBOXES, pass},
+};
+
+static bool is_inbox(const struct dsync_item *node)
+{
+    struct bytes name = node->value[ITEM_NAME];
+    return node->value[ITEM_MAILBOX].data != NULL && name.size == 5 &&
+           memcmp(name.data, "INBOX", 5) == 0;
+}
+
+static enum status on_home_item(struct deletion_filter *b, const struct dsync_item *item,
+                                struct buffer *out)
+{
+    if (b->way == MAIL_LOST && item->kind == 'N') {
+        b->home_inbox = b->home_inbox || is_inbox(item);
+        return OK;
+    }
+    if (item->kind == ITEM_TEXT || item->kind == 'X' ||
+        (b->way != MAIL_TO_COPY && b->phase != DELETION_FILTER_HELLO)) {
+        return pass(b, item, out);
+    }
+    enum status status =
+        b->phase == DELETION_FILTER_MAILBOXES && b->tail.size > 0 ? judge_trees(b, out) : OK;
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps) && status == OK; i++) {
+        if (steps[i].phase == b->phase && steps[i].kind == item->kind) {
+            status = steps[i].take(b, item, out);
+            b->phase = status == OK ? steps[i].next : b->phase;
+            return status;
+        }
+    }
+    return status != OK ? status : STATUS_MALFORMED;
+}
+
+/* Sieve scripts are attributes of the INBOX. In a folder of another name they would become plain
+ * METADATA. A text belongs to the item before it. */
+static bool stays_in_copy(struct deletion_filter *b, const struct dsync_item *item)
+{
+    b->copy_inbox = b->copy_inbox || (item->kind == 'N' && is_inbox(item));
+    if (item->kind != ITEM_TEXT) {
+        b->drops = item->kind == 'N' || (item->kind == 'A' && b->copy_inbox && !b->home_inbox);
+    }
+    return b->drops;
+}
+
+static enum status on_copy_item(struct deletion_filter *b, const struct dsync_item *item,
+                                struct buffer *out)
+{
+    if (b->way == MAIL_LOST && stays_in_copy(b, item)) {
+        return OK;
+    }
+    enum status status = OK;
+    if (b->way != MAIL_TO_COPY) {
+        return pass(b, item, out);
+    }
+    if (item->kind == 'N') {
+        return b->copy_tree_whole ? STATUS_MALFORMED : on_copy_node(b, item);
+    }
+    if (item->kind == 'D') {
+        sort(&b->copy_tree);
+        b->copy_tree_whole = true;
+    } else if (item->kind == 'B') {
+        status = read_box(item, &b->copy_box);
+    }
+    return status != OK ? status : pass(b, item, out);
+}
+
+/* Says why, if nothing has said it yet. */
+static enum status broken(struct deletion_filter *b, enum status status, const char *whose)
+{
+    if (b->end == DELETION_FILTER_RUNS) {
+        end_run(b, DELETION_FILTER_BROKEN, "the dsync stream of the %s: %s", whose,
+                status_text(status));
+    }
+    return status;
+}
+
+static enum status read_home(struct deletion_filter *b, const uint8_t *data, size_t size,
+                             struct buffer *out)
+{
+    size_t used = 0;
+    struct dsync_item item;
+    enum status status = OK;
+    for (size_t at = 0; status == OK; at += used) {
+        status = dsync_stream_take(&b->home, data + at, size - at, &used, &item);
+        if (status == STATUS_BUSY) {
+            return OK;
+        }
+        status = status != OK ? status : on_home_item(b, &item, out);
+        if (status == STATUS_BUSY) { /* the item comes again */
+            status = buffer_append(&b->waiting, item.raw.data, item.raw.size);
+            at += used;
+            status = status != OK ? status : buffer_append(&b->waiting, data + at, size - at);
+            return status != OK ? broken(b, status, "home") : STATUS_BUSY;
+        }
+    }
+    return broken(b, status, "home");
+}
+
+enum status deletion_filter_from_home(struct deletion_filter *b, const uint8_t *data, size_t size,
+                                      struct buffer *out)
+{
+    if (b->end != DELETION_FILTER_RUNS) {
+        return STATUS_CONFLICT;
+    }
+    if (b->asking) {
+        enum status status = buffer_append(&b->waiting, data, size);
+        return status != OK ? broken(b, status, "home") : STATUS_BUSY;
+    }
+    return read_home(b, data, size, out);
+}
+
+enum status deletion_filter_filled(struct deletion_filter *b, struct buffer *out)
+{
+    struct buffer waiting = b->waiting;
+    buffer_init(&b->waiting, DELETION_FILTER_WAITING_MAX);
+    b->asking = false;
+    enum status status = read_home(b, waiting.data, waiting.size, out);
+    buffer_deinit(&waiting);
+    return status;
+}
+
+enum status deletion_filter_from_copy(struct deletion_filter *b, const uint8_t *data, size_t size,
+                                      struct buffer *out)
+{
+    size_t used = 0;
+    struct dsync_item item;
+    enum status status = b->end == DELETION_FILTER_RUNS ? OK : STATUS_CONFLICT;
+    for (size_t at = 0; status == OK; at += used) {
+        status = dsync_stream_take(&b->copy, data + at, size - at, &used, &item);
+        if (status == STATUS_BUSY) {
+            return OK;
+        }
+        status = status != OK ? status : on_copy_item(b, &item, out);
+    }
+    return broken(b, status, "copy");
+}
+
+const char *deletion_filter_goodbye(const struct deletion_filter *b, bool to_copy)
+{
+    const struct dsync_stream *s = to_copy ? &b->home : &b->copy;
+    return s->state == STREAM_ITEMS ? "X\n" : "";
+}

@@ -1,0 +1,706 @@
+/* The copy's side of a run. session_over() is the one place where a run ends. */
+#include "mailhost/copy/gate.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log_line.h"
+#include "base/must.h"
+#include "mailhost/helper/doveadm_command.h"
+#include "proto/net/loop.h"
+#include "proto/words.h"
+
+enum gate_state {
+    GATE_GREETS,
+    GATE_READY,
+    GATE_ASKS,    /* the cluster for the user's mailboxes */
+    GATE_LENDS,   /* Dovecot collects stranded mail */
+    GATE_REPAIRS, /* Dovecot puts messages aside */
+    GATE_OPENS,   /* Dovecot */
+    GATE_RUNS,
+    GATE_ENDS /* Dovecot gets no more, and finishes */
+};
+
+struct gate_session {
+    struct relay relay;
+    struct gate *gate;
+    struct list link;
+    struct slot slot; /* while it greets */
+    enum gate_state state;
+    bool connected;
+    char user[USER_NAME_MAX + 1];
+    struct user_record record;
+    struct message_list *list; /* NULL: it is not asked for */
+    struct deletion_filter filter;
+    struct deletion_filter_mailbox *known;
+    size_t known_n;
+    struct buffer passed;
+    bool diverged;                 /* this store has mail that the home never had */
+    bool moved;                    /* the user had another home before */
+    char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
+    bool keeps;                    /* the home wants nothing deleted yet */
+    bool continues;                /* the run has a state */
+    bool seeds;                    /* the home knows that this store is a seed */
+    struct uuid probe;
+    struct repair_progress repair;
+    struct repair_scan scan;
+    enum mail_way way;
+    struct stranded stranded;
+    enum mail_end end;
+    char why[RELAY_TEXT_MAX + 1];
+};
+
+static const char *const alpns[] = {ALPN_MAIL, NULL};
+
+/* ---- the end ---- */
+
+static void on_dsync_closed(struct dsync *d)
+{
+    struct gate_session *s = container_of(d, struct gate_session, relay.dsync);
+    list_remove(&s->link);
+    s->gate->sessions_n--;
+    stranded_deinit(&s->stranded);
+    buffer_deinit(&s->passed);
+    deletion_filter_deinit(&s->filter);
+    free(s->known);
+    free(s);
+}
+
+/* When nothing of ours is under way any more. */
+static void maybe_free(struct gate_session *s)
+{
+    if (!s->connected && !s->record.call.waits && s->stranded.step == STRANDED_IDLE &&
+        s->list == NULL && s->relay.dsync.phase == DSYNC_IDLE) {
+        dsync_close(&s->relay.dsync, on_dsync_closed);
+    }
+}
+
+static void session_over(struct gate_session *s, enum mail_end end, const char *why)
+{
+    struct gate *g = s->gate;
+    bool ran = s->state > GATE_OPENS;
+    s->state = GATE_READY;
+    if (s->list != NULL) {
+        child_kill(&s->list->child);
+    }
+    if (end >= MAIL_END_FAILED) {
+        log_warn("event=gate.ended user=%s from=%s end=%s why=\"%s\"", s->user,
+                 s->connected ? tls_peer(s->relay.connection.tls)->name : "-", words_mail_end(end),
+                 why);
+    }
+    if (ran) {
+        g->copied(g, s->user, s->repair.kind != REPAIR_NONE && s->way == MAIL_TO_COPY);
+    }
+    if (s->connected) {
+        relay_end(&s->relay, end, why);
+        dsync_prepare(&s->relay.dsync);
+    } else {
+        maybe_free(s);
+    }
+}
+
+/* Ends Dovecot's part first, if there is one. */
+static void stop_run(struct gate_session *s, enum mail_end end, const char *why)
+{
+    if (s->state >= GATE_OPENS) {
+        s->end = end;
+        snprintf(s->why, sizeof(s->why), "%s", why);
+        s->state = GATE_ENDS;
+        dsync_cancel(&s->relay.dsync);
+    } else {
+        session_over(s, end, why);
+    }
+}
+
+static enum mail_end end_of(const struct deletion_filter *b)
+{
+    return b->end == DELETION_FILTER_HOME_LOST  ? MAIL_END_HOME_LOST
+           : b->end == DELETION_FILTER_REPLACED ? MAIL_END_REPLACED
+                                                : MAIL_END_FAILED;
+}
+
+/* The deletion filter has ended the run. Both Dovecots are told, so that they log no error. */
+static void end_filtered_run(struct gate_session *s)
+{
+    const char *to_copy = deletion_filter_goodbye(&s->filter, true);
+    const char *to_home = deletion_filter_goodbye(&s->filter, false);
+    (void)dsync_write(&s->relay.dsync, to_copy, strlen(to_copy));
+    relay_send(&s->relay, (struct bytes){(const uint8_t *)to_home, strlen(to_home)});
+    stop_run(s, end_of(&s->filter), s->filter.why);
+}
+
+/* ---- dsync ---- */
+
+static struct gate_session *session_of(struct dsync *d)
+{
+    return container_of(d, struct gate_session, relay.dsync);
+}
+
+static void on_opened(struct dsync *d)
+{
+    struct gate_session *s = session_of(d);
+    Mq__MailBegin m = MQ__MAIL_BEGIN__INIT;
+    Mq__MailFolder folder = MQ__MAIL_FOLDER__INIT;
+    Mq__MailRepair repair;
+    struct dsync_mailbox *box = &s->scan.mailbox;
+    folder.guid = (ProtobufCBinaryData){sizeof(box->guid), box->guid.bytes};
+    folder.name = box->name;
+    folder.uidvalidity = box->uidvalidity;
+    folder.uidnext = box->uidnext;
+    folder.modseq = box->modseq;
+    folder.messages = box->messages;
+    folder.subscribed = box->subscribed;
+    repair_encode(&s->repair, &repair);
+    m.user = s->user;
+    m.repair = &repair;
+    m.way = s->way;
+    m.folder = s->way != MAIL_TO_COPY ? &folder : NULL;
+    if (s->state == GATE_OPENS) {
+        s->state = GATE_RUNS;
+        relay_begin(&s->relay, &m);
+    }
+}
+
+static void on_data(struct dsync *d, const uint8_t *data, size_t size)
+{
+    struct gate_session *s = session_of(d);
+    if (s->state != GATE_RUNS) {
+        return;
+    }
+    buffer_clear(&s->passed);
+    enum status status = deletion_filter_from_copy(&s->filter, data, size, &s->passed);
+    relay_send(&s->relay, (struct bytes){s->passed.data, s->passed.size});
+    if (status != OK) {
+        end_filtered_run(s);
+    }
+}
+
+static void on_dsync_drained(struct dsync *d)
+{
+    relay_dsync_drained(&session_of(d)->relay);
+}
+
+static void open_dovecot(struct gate_session *s, enum mail_way way);
+static void ask_record(struct gate_session *s);
+
+static void on_dsync_ended(struct dsync *d)
+{
+    struct gate_session *s = session_of(d);
+    if (s->state == GATE_LENDS && s->connected && d->end == DSYNC_OK) {
+        open_dovecot(s, MAIL_STRANDED);
+    } else if (s->state == GATE_REPAIRS && s->connected && d->end == DSYNC_OK) {
+        ask_record(s);
+    } else if (s->state == GATE_ENDS && s->end != MAIL_END_DONE) {
+        session_over(s, s->end, s->why);
+    } else if (d->end == DSYNC_NO_USER) {
+        session_over(s, MAIL_END_NO_USER, d->why);
+    } else if (d->end == DSYNC_SAME_STORAGE) {
+        session_over(s, MAIL_END_SAME_STORAGE, d->why);
+    } else {
+        session_over(s,
+                     d->end != DSYNC_OK       ? MAIL_END_FAILED
+                     : s->way != MAIL_TO_COPY ? MAIL_END_DONE
+                     : s->diverged            ? MAIL_END_DIVERGED
+                     : s->filter.held         ? MAIL_END_HELD
+                     : s->filter.renamed      ? MAIL_END_AGAIN
+                                              : MAIL_END_DONE,
+                     d->why);
+    }
+}
+
+/* ---- what the cluster says ---- */
+
+bool gate_admits(const struct feed_config *c, const struct tls_identity *who)
+{
+    return who->kind == TLS_HOST && who->store[0] != '\0' && strcmp(who->store, c->copy_store) == 0;
+}
+
+/* Does the home lack messages that the copy has? Of mail that is new at home, the copy may be the
+ * first to report it. Then there are not more than numbers that the home has not reported.
+ * But the home may also have deleted a message between its run and its report. A run that continues
+ * the last one may repeat this, because it deletes only what the home names. */
+static bool home_lacks(const Mq__QueryResult *r, const Mq__Mailbox *m, const Mq__StoreCursor *home,
+                       bool continues)
+{
+    uint64_t lacks = m->messages - home->messages;
+    uint32_t unreported = m->uidnext > home->uidnext ? m->uidnext - home->uidnext : 0;
+    bool never_had =
+        !continues && r->home->generation > 1 && !home->in_progress && lacks > unreported;
+    return home->missing_ms != 0 &&
+           (never_had || home->missing_ms + GATE_LACKS_MS_MAX < r->applied_ms);
+}
+
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
+                         bool continues)
+{
+    if (r->home == NULL) {
+        return MAIL_END_NO_HOME;
+    }
+    if (strcmp(r->home->store, home) != 0 || strcmp(home, copy) == 0 ||
+        strcmp(r->home->next, copy) == 0) { /* it is becoming the home (gate_clear) */
+        return MAIL_END_NOT_HOME;
+    }
+    for (size_t i = 0; i < r->n_mailboxes; i++) {
+        const Mq__Mailbox *m = r->mailboxes[i];
+        const Mq__StoreCursor *at_home = user_record_store(m, home);
+        const Mq__StoreCursor *here = user_record_store(m, copy);
+        bool held = m->held_messages > 0; /* the home lacks these, rightly */
+        bool lacks =
+            at_home != NULL && here != NULL && !held && home_lacks(r, m, at_home, continues);
+        if (lacks || (here != NULL && here->diverged > 0)) {
+            return MAIL_END_DIVERGED;
+        }
+    }
+    return MAIL_END_DONE;
+}
+
+/* Mailboxes come in the order of their GUIDs, as the deletion filter needs them. */
+static enum status keep_known(struct gate_session *s, const Mq__QueryResult *r, const char *home)
+{
+    size_t n = s->known_n + r->n_mailboxes;
+    struct deletion_filter_mailbox *known =
+        n > GATE_MAILBOXES_MAX ? NULL : realloc(s->known, (n + 1) * sizeof(*known));
+    if (known == NULL) {
+        return STATUS_TOO_BIG;
+    }
+    s->known = known;
+    for (size_t i = 0; i < r->n_mailboxes; i++) {
+        const Mq__Mailbox *m = r->mailboxes[i];
+        const Mq__StoreCursor *at_home = user_record_store(m, home);
+        if (at_home != NULL && m->guid.len == sizeof(struct uuid)) {
+            struct deletion_filter_mailbox *k = &s->known[s->known_n++];
+            memcpy(k->guid.bytes, m->guid.data, sizeof(k->guid.bytes));
+            /* In the middle of a report the numbers mean nothing yet: then no loss is known. */
+            k->home_messages = at_home->in_progress ? at_home->uidnext : at_home->messages;
+            k->home_uidnext = at_home->uidnext;
+        }
+        repair_scan_mailbox(&s->scan, &s->repair, m);
+    }
+    return OK;
+}
+
+static void open_dovecot(struct gate_session *s, enum mail_way way)
+{
+    s->state = GATE_OPENS;
+    s->end = MAIL_END_DONE;
+    s->way = way;
+    deletion_filter_deinit(&s->filter); /* of the last run */
+    deletion_filter_init(&s->filter, s->known, s->known_n, s->scan.held || s->diverged);
+    s->filter.way = way;
+    s->filter.follows = s->repair.kind != REPAIR_NONE;
+    enum status status = dsync_start(&s->relay.dsync, DSYNC_COPY, s->user,
+                                     &(struct dsync_mailbox){.guid = s->probe}, NULL);
+    if (status != OK) {
+        session_over(s, MAIL_END_FAILED, status_text(status));
+    }
+}
+
+static bool on_page(struct user_record *r, const Mq__QueryResult *result)
+{
+    struct gate_session *s = r->arg;
+    s->end = gate_judge(result, s->home, s->gate->config->store, s->continues);
+    if (s->end == MAIL_END_DIVERGED) { /* new mail is copied all the same, and nothing deleted */
+        s->diverged = true;
+        s->end = MAIL_END_DONE;
+    }
+    s->scan.held = s->scan.held || user_record_is_new(result);
+    s->moved = result->home != NULL && result->home->generation > 1;
+    /* Nothing is repaired before the probe has shown that these are not the files of the home. */
+    if (repair_follow(&s->repair, result->home) || !uuid_zero(&s->probe)) {
+        repair_follow(&s->repair, NULL);
+    }
+    if (s->end != MAIL_END_DONE) {
+        snprintf(s->why, sizeof(s->why), "home is %.100s",
+                 result->home != NULL ? result->home->store : "none");
+    } else if (result->home->repair == REPAIR_SEED &&
+               !s->seeds) { /* see only_probes() of the copier */
+        s->end = MAIL_END_FAILED;
+        snprintf(s->why, sizeof(s->why), "the home has not read the order to seed yet");
+    } else if (keep_known(s, result, s->home) != OK) {
+        s->end = MAIL_END_FAILED;
+        snprintf(s->why, sizeof(s->why), "the user has too many mailboxes");
+    }
+    return s->end == MAIL_END_DONE;
+}
+
+static void ask_record(struct gate_session *s)
+{
+    s->known_n = 0;
+    s->diverged = false;
+    s->scan =
+        (struct repair_scan){.home = s->home, .copy = s->gate->config->store, .held = s->keeps};
+    s->state = GATE_ASKS;
+    user_record_ask(&s->record);
+}
+
+/* ---- repairing ---- */
+
+static void move_messages(struct gate_session *s, enum dsync_task task, const char *uids)
+{
+    struct dsync_mailbox m = s->scan.mailbox;
+    s->gate->name_here(s->gate, m.name);
+    s->state = task == DSYNC_LEND ? GATE_LENDS : GATE_REPAIRS;
+    log_info("event=gate.%s user=%s mailbox=\"%s\" uids=%.200s",
+             task == DSYNC_LEND    ? "lends"
+             : task == DSYNC_RENEW ? "renews"
+                                   : "discards",
+             s->user, m.name, uids);
+    enum status status = dsync_start(&s->relay.dsync, task, s->user, &m, uids);
+    if (status != OK) {
+        session_over(s, MAIL_END_FAILED, status_text(status));
+    }
+}
+
+static void on_stranded(struct stranded *x, enum status status)
+{
+    struct gate_session *s = x->arg;
+    char compared[32] = "";
+    if (!s->connected) {
+        maybe_free(s);
+    } else if (status != OK || x->unsure) {
+        session_over(s, MAIL_END_FAILED,
+                     status != OK ? "a mailbox could not be compared"
+                                  : "the seed has newer mail than the home has reported; if this "
+                                    "stays, run clusterctl copy repair");
+    } else if (x->n > 0) {
+        s->repair.step = REPAIR_MESSAGES;
+        move_messages(s, s->scan.discards ? DSYNC_DISCARD : DSYNC_LEND, (char *)x->uids.data);
+    } else if (s->repair.kind != REPAIR_RESTORE && (x->gap || s->scan.unusable)) {
+        if (x->highest_uid > 0) {
+            snprintf(compared, sizeof(compared), "1:%u", x->highest_uid);
+        }
+        s->repair.after = s->scan.mailbox.guid;
+        move_messages(s, DSYNC_RENEW, compared);
+    } else {
+        s->repair.after = s->scan.mailbox.guid;
+        ask_record(s);
+    }
+}
+
+static void follow_plan(struct gate_session *s)
+{
+    bool restores = s->repair.kind == REPAIR_RESTORE, tidies = s->repair.step == REPAIR_TIDY;
+    switch (repair_plan(&s->scan, &s->repair)) {
+        case REPAIR_ASK_AGAIN:
+            ask_record(s);
+            break;
+        case REPAIR_SEND_FOLDER:
+            open_dovecot(s, restores ? MAIL_LOST : MAIL_FOLDER);
+            break;
+        case REPAIR_COMPARE:
+            stranded_find(&s->stranded,
+                          &(struct stranded_question){
+                              .user = s->user,
+                              .home = s->home,
+                              .mailbox = s->scan.mailbox.guid,
+                              .source = s->scan.mailbox.source,
+                              .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
+                              .copy_uidnext = s->scan.copy_uidnext,
+                              .deleted_too = restores});
+            break;
+        case REPAIR_OVERWRITE:
+            s->diverged = false;
+            open_dovecot(s, MAIL_TO_COPY);
+            break;
+        case REPAIR_RUN:
+            if (tidies && s->repair.kind != REPAIR_NONE) {
+                s->relay.dsync.tidy = restores ? TIDY_REJOIN : TIDY_ALL;
+            }
+            open_dovecot(s, MAIL_TO_COPY);
+            break;
+    }
+}
+
+static void on_record(struct user_record *r, enum status status)
+{
+    struct gate_session *s = r->arg;
+    if (!s->connected) {
+        maybe_free(s);
+    } else if (status != OK) {
+        session_over(s, MAIL_END_UNSURE, status_text(status));
+    } else if (s->end != MAIL_END_DONE) {
+        session_over(s, s->end, s->why);
+    } else if (s->repair.kind != REPAIR_NONE && s->gate->config->names.separator == '\0') {
+        session_over(s, MAIL_END_FAILED, "the feed of the copy has just started");
+    } else if (s->moved && !s->gate->reported(s->gate, s->user)) {
+        /* This store may have mail that the home never had, and the record does not know it yet. */
+        session_over(s, MAIL_END_FAILED, "the mail of the copy is not reported yet");
+    } else {
+        follow_plan(s);
+    }
+}
+
+/* ---- the other feed ---- */
+
+static enum status take_begin(struct gate_session *s, struct bytes header)
+{
+    Mq__MailBegin *m = mq__mail_begin__unpack(NULL, header.size, header.data);
+    bool valid = m != NULL && doveadm_user_valid(m->user) && m->probe.len == sizeof(s->probe);
+    if (valid) {
+        snprintf(s->user, sizeof(s->user), "%s", m->user);
+        memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
+        s->repair = repair_decode(m->repair);
+        s->seeds = s->repair.kind == REPAIR_SEED;
+        s->keeps = m->keeps;
+        s->continues = m->continues;
+    }
+    mq__mail_begin__free_unpacked(m, NULL);
+    if (!valid) {
+        return STATUS_MALFORMED;
+    }
+    /* The last run of a repair deletes. So all mailboxes are compared again right before it. */
+    if (s->repair.step == REPAIR_MESSAGES && s->repair.kind != REPAIR_RESTORE) {
+        s->repair.after = (struct uuid){0};
+    }
+    ask_record(s);
+    return OK;
+}
+
+static void pass_on(struct gate_session *s, enum status filtered);
+
+/* ---- deletions are held: the deletion filter needs to know what the copy has ---- */
+
+static enum status on_message(struct message_list *l, uint32_t uid, struct bytes guid)
+{
+    struct gate_session *s = l->arg;
+    return deletion_filter_fill(&s->filter, uid, guid);
+}
+
+static void on_listed(struct message_list *l, enum status status)
+{
+    struct gate_session *s = l->arg;
+    s->list = NULL;
+    free(l);
+    if (s->state != GATE_RUNS) {
+        connection_resume(&s->relay.connection);
+        maybe_free(s);
+    } else if (status != OK) {
+        stop_run(s, MAIL_END_FAILED, "the messages of the copy could not be listed");
+    } else {
+        buffer_clear(&s->passed);
+        pass_on(s, deletion_filter_filled(&s->filter, &s->passed));
+        connection_resume(&s->relay.connection);
+    }
+}
+
+static void ask_messages(struct gate_session *s)
+{
+    s->list = calloc(1, sizeof(*s->list));
+    if (s->list != NULL) {
+        s->list->message = on_message;
+        s->list->done = on_listed;
+        s->list->arg = s;
+        connection_pause(&s->relay.connection);
+    }
+    if (s->list == NULL || message_list_start(s->list, &s->gate->loop->uv, s->gate->config, s->user,
+                                              &s->filter.wanted) != OK) {
+        free(s->list);
+        s->list = NULL;
+        stop_run(s, MAIL_END_FAILED, "out of memory");
+    }
+}
+
+/* What the deletion filter lets through. If Dovecot has closed first, its end follows. */
+static void pass_on(struct gate_session *s, enum status filtered)
+{
+    enum status status =
+        s->passed.size == 0 ? OK : dsync_write(&s->relay.dsync, s->passed.data, s->passed.size);
+    if (status != OK && status != STATUS_CLOSED) {
+        stop_run(s, MAIL_END_FAILED, status_text(status));
+    } else if (filtered == STATUS_BUSY) {
+        ask_messages(s);
+    } else if (filtered != OK) {
+        end_filtered_run(s);
+    }
+}
+
+static enum status take_data(struct gate_session *s, struct bytes data)
+{
+    if (dsync_queued(&s->relay.dsync) > RELAY_QUEUED_MAX || s->list != NULL) {
+        return STATUS_BUSY;
+    }
+    buffer_clear(&s->passed);
+    pass_on(s, deletion_filter_from_home(&s->filter, data.data, data.size, &s->passed));
+    return OK;
+}
+
+/* After a run that this side has ended, the other one may still have sent something of it. */
+static enum status on_frame(struct connection *c, const struct frame *f)
+{
+    struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
+    if (f->kind == FRAME_MAIL_BEGIN) {
+        return s->state != GATE_READY ? STATUS_MALFORMED
+               : s->list != NULL      ? STATUS_BUSY /* of the last run; it is ending */
+                                      : take_begin(s, f->header);
+    }
+    if (f->kind == FRAME_MAIL_DATA) {
+        return s->state == GATE_RUNS ? take_data(s, f->payload) : OK;
+    }
+    if (f->kind != FRAME_MAIL_END) {
+        return STATUS_MALFORMED;
+    }
+    if (s->state == GATE_RUNS) {
+        s->state = GATE_ENDS;
+        dsync_finish(&s->relay.dsync);
+    }
+    return OK;
+}
+
+static void on_ready(struct connection *c)
+{
+    struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
+    if (!gate_admits(s->gate->config, tls_peer(c->tls))) {
+        connection_close(c, STATUS_DENIED, "%s is no mail host of the partner of this store (%s)",
+                         tls_peer(c->tls)->name, s->gate->config->copy_store);
+        return;
+    }
+    slots_remove(&s->gate->greeting, &s->slot);
+    if (s->gate->sessions_n - s->gate->greeting.n > GATE_SESSIONS_MAX) {
+        connection_close(c, STATUS_FULL, "too many connections");
+        return;
+    }
+    snprintf(s->home, sizeof(s->home), "%s", s->gate->config->copy_store);
+    s->state = GATE_READY;
+    connection_set_established(c, 0);
+}
+
+static void on_drained(struct connection *c)
+{
+    relay_connection_drained(relay_of(c));
+}
+
+static void on_closed(struct connection *c, enum status why, const char *text)
+{
+    struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
+    s->connected = false;
+    slots_remove(&s->gate->greeting, &s->slot);
+    if (s->state == GATE_GREETS &&
+        refused_lines_take(&s->gate->refused_lines, s->slot.identity, s->gate->loop->now_ms)) {
+        log_warn("event=gate.refused address=%s status=%s why=\"%s\"", c->address, status_name(why),
+                 text);
+    }
+    stranded_cancel(&s->stranded);
+    if (s->state >= GATE_OPENS) {
+        stop_run(s, MAIL_END_LOST, text);
+    } else {
+        maybe_free(s);
+    }
+}
+
+static const struct connection_ops ops = {
+    .ready = on_ready, .frame = on_frame, .drained = on_drained, .closed = on_closed};
+
+static struct gate_session *session_new(struct gate *g)
+{
+    struct gate_session *s = calloc(1, sizeof(*s));
+    if (s == NULL ||
+        connection_init_tcp(&s->relay.connection, g->loop, &ops, RELAY_OUT_BYTES_MAX) != OK) {
+        free(s);
+        return NULL;
+    }
+    struct dsync *d = &s->relay.dsync;
+    d->opened = on_opened;
+    d->data = on_data;
+    d->drained = on_dsync_drained;
+    d->ended = on_dsync_ended;
+    dsync_init(d, &g->loop->uv, g->config);
+    s->gate = g;
+    s->connected = true;
+    s->record.uplink = g->uplink;
+    s->record.user = s->user;
+    s->record.page = on_page;
+    s->record.done = on_record;
+    s->record.arg = s;
+    s->stranded = (struct stranded){.loop = &g->loop->uv,
+                                    .config = g->config,
+                                    .uplink = g->uplink,
+                                    .done = on_stranded,
+                                    .arg = s};
+    list_push_back(&g->sessions, &s->link);
+    g->sessions_n++;
+    return s;
+}
+
+static uint64_t greets_ms(const struct slot *p)
+{
+    const struct gate_session *s = container_of(p, struct gate_session, slot);
+    uint64_t age_ms = s->gate->loop->now_ms - s->relay.connection.opened_ms;
+    return age_ms >= GATE_GREETING_MS ? age_ms : 0;
+}
+
+static bool on_accept(struct acceptor *a)
+{
+    struct gate *g = a->arg;
+    struct gate_session *s = session_new(g);
+    if (s == NULL) {
+        return false;
+    }
+    struct connection *c = &s->relay.connection;
+    struct sockaddr_storage address;
+    if (uv_accept(&a->stream, &c->stream) != 0 || !connection_name_address(c, &address)) {
+        connection_close(c, STATUS_CLOSED, "it went away");
+        return true;
+    }
+    slots_add(&g->greeting, &s->slot, slots_identity(&address));
+    struct slot *p =
+        slots_surplus(&g->greeting, &s->slot, GATE_GREETING_MAX, GATE_GREETING_MAX / 2, greets_ms);
+    if (p != NULL) {
+        struct gate_session *gone = container_of(p, struct gate_session, slot);
+        slots_remove(&g->greeting, p);
+        connection_close(&gone->relay.connection, STATUS_FULL, "too many handshakes");
+    }
+    connection_start(c, *g->tls, true, alpns); /* nothing, if it was this one */
+    return true;
+}
+
+/* ---- begin and end ---- */
+
+enum status gate_start(struct gate *g, struct error *e)
+{
+    list_init(&g->sessions);
+    slots_init(&g->greeting);
+    g->acceptor.take = on_accept;
+    g->acceptor.arg = g;
+    enum status s = acceptor_open_text(&g->acceptor, &g->loop->uv, g->config->copy_listen, e);
+    if (s != OK) {
+        acceptor_close(&g->acceptor);
+    }
+    return s == OK ? OK : error_prefix(e, "[copy] listen");
+}
+
+bool gate_clear(struct gate *g, const char *user)
+{
+    bool clear = true;
+    if (!g->acceptor.open) {
+        return true;
+    }
+    list_each_safe(n, &g->sessions)
+    {
+        struct gate_session *s = container_of(n, struct gate_session, link);
+        if (s->state >= GATE_ASKS && strcmp(s->user, user) == 0) {
+            clear = false;
+            if (s->state == GATE_OPENS || s->state == GATE_RUNS) {
+                stop_run(s, MAIL_END_NOT_HOME, "the user gets another home");
+            }
+        }
+    }
+    return clear;
+}
+
+void gate_hang_up(struct gate *g)
+{
+    if (g->acceptor.open) {
+        list_each_safe(n, &g->sessions)
+        {
+            struct gate_session *s = container_of(n, struct gate_session, link);
+            connection_close(&s->relay.connection, STATUS_CLOSED, "copying ends");
+        }
+    }
+}
+
+void gate_stop(struct gate *g)
+{
+    gate_hang_up(g);
+    acceptor_close(&g->acceptor);
+}

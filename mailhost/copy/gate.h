@@ -1,0 +1,75 @@
+/* Lets the feeds of other stores copy mail into this one. A handle; one in each feed whose
+ * store has a partner.
+ *
+ *   a connection    of another mail host, for one run after the other
+ *   BEGIN           The gate asks the cluster for the user's mailboxes, and decides (gate_judge).
+ *                   Only the user's home may write here. Without an answer nobody may. Where
+ *                   deletions are held, or the copy has mail of its own, nothing is deleted. If
+ *                   an administrator wants the user repaired, the gate takes the next step
+ *                   (repair.h).
+ *   dsync           Dovecot of this host takes the stream. The deletion filter (deletion_filter.h)
+ *                   reads it, and ends the run before it deletes what the record still has at home.
+ *   END             This host's own feed looks at the user. Mail counts as copied only when it has
+ *                   reported it.
+ *
+ * Nothing is kept here: what counts is the record, which each run asks. */
+#ifndef MQ_MAILHOST_COPY_GATE_H
+#define MQ_MAILHOST_COPY_GATE_H
+
+#include "base/error.h"
+#include "mailhost/copy/deletion_filter.h"
+#include "mailhost/copy/repair.h"
+#include "mailhost/dovecot/message_list.h"
+#include "mailhost/copy/relay.h"
+#include "mailhost/copy/stranded.h"
+#include "mailhost/base/feed_config.h"
+#include "proto/net/acceptor.h"
+#include "proto/net/slots.h"
+#include "proto/net/refused_lines.h"
+
+#define GATE_SESSIONS_MAX  64u
+#define GATE_GREETING_MAX  64u    /* strangers take no slots of the other store */
+#define GATE_GREETING_MS   2000u  /* that each gets at least, so that far hosts get in, too */
+#define GATE_MAILBOXES_MAX 20000u /* of a user; as the record has it */
+#define GATE_LACKS_MS_MAX  60000u /* what is new may be reported by the copy first */
+
+struct gate {
+    /* Set by the owner before; borrowed. */
+    struct loop *loop;
+    const struct feed_config *config;
+    struct tls_context *const *tls;
+    struct uplink *uplink;
+    /* Something may have changed here. repaired: also what made the last look fail. */
+    void (*copied)(struct gate *g, const char *user, bool repaired);
+    /* Does the record know what this store had when its feed started? */
+    bool (*reported)(struct gate *g, const char *user);
+    void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
+    void *arg;
+    struct acceptor acceptor;
+    struct list sessions;
+    unsigned sessions_n;
+    struct slots greeting; /* those of them that have shown no certificate yet */
+    struct refused_lines refused_lines;
+    bool stopping;
+};
+
+/* Listens at [copy] listen. INVALID, or another error of acceptor_open_text(). */
+enum status gate_start(struct gate *g, struct error *e);
+/* Ends all runs of this user. true: there is none left. */
+bool gate_clear(struct gate *g, const char *user);
+/* Ends all connections. */
+void gate_hang_up(struct gate *g);
+/* The memory stays until the loop has run out. */
+void gate_stop(struct gate *g);
+
+/* Only hosts of this store's partner may copy mail here. Any host of a user's site can
+ * become the home of a user who has none (storage/apply_home.c), so the record alone is not enough.
+ * Pure. */
+bool gate_admits(const struct feed_config *c, const struct tls_identity *who);
+/* May the store `home` write the mail of the user whose mailboxes are `r` to the store `copy`?
+ * MAIL_END_DONE: yes. DIVERGED: yes, but the copy has mail that the home never had. continues: the
+ * run has a state. Pure. */
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
+                         bool continues);
+
+#endif

@@ -1,0 +1,70 @@
+/* Bytes in both directions, and who must wait for whom. */
+#include "mailhost/copy/relay.h"
+
+#include <stdio.h>
+
+#include "base/must.h"
+
+void relay_send(struct relay *r, struct bytes data)
+{
+    const struct bytes none = {NULL, 0};
+    if (connection_send_frame(&r->connection, FRAME_MAIL_DATA, none, data) != OK) {
+        connection_close(&r->connection, STATUS_FULL, "the other feed takes no mail");
+    } else if (connection_queued(&r->connection) > RELAY_QUEUED_MAX) {
+        dsync_pause(&r->dsync);
+    }
+}
+
+enum status relay_take(struct relay *r, struct bytes data)
+{
+    if (dsync_queued(&r->dsync) > RELAY_QUEUED_MAX) {
+        return STATUS_BUSY;
+    }
+    enum status s = dsync_write(&r->dsync, data.data, data.size);
+    return s == STATUS_CLOSED ? OK : s; /* Dovecot often closes first; how it ended follows */
+}
+
+void relay_throttle(struct relay *r, bool on)
+{
+    r->throttled = on;
+    if (on) {
+        dsync_pause(&r->dsync);
+    } else if (connection_queued(&r->connection) <= RELAY_QUEUED_MAX) {
+        dsync_resume(&r->dsync);
+    }
+}
+
+void relay_connection_drained(struct relay *r)
+{
+    relay_throttle(r, r->throttled);
+}
+
+void relay_dsync_drained(struct relay *r)
+{
+    connection_resume(&r->connection);
+}
+
+static void send_header(struct relay *r, enum frame_kind kind, const ProtobufCMessage *m)
+{
+    uint8_t packed[2048]; /* as proto/frame.c has it */
+    must(protobuf_c_message_get_packed_size(m) <= sizeof(packed));
+    struct bytes header = {packed, protobuf_c_message_pack(m, packed)};
+    if (connection_send_frame(&r->connection, kind, header, (struct bytes){NULL, 0}) != OK) {
+        connection_close(&r->connection, STATUS_FULL, "the other feed takes no answer");
+    }
+}
+
+void relay_begin(struct relay *r, const Mq__MailBegin *m)
+{
+    send_header(r, FRAME_MAIL_BEGIN, &m->base);
+}
+
+void relay_end(struct relay *r, enum mail_end end, const char *text)
+{
+    Mq__MailEnd m = MQ__MAIL_END__INIT;
+    char cut[RELAY_TEXT_MAX + 1];
+    snprintf(cut, sizeof(cut), "%s", text);
+    m.end = end;
+    m.text = cut;
+    send_header(r, FRAME_MAIL_END, &m.base);
+}

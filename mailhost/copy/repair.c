@@ -1,0 +1,154 @@
+#include "mailhost/copy/repair.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "mailhost/cluster/user_record.h"
+
+/* ---- progress ---- */
+
+bool repair_follow(struct repair_progress *p, const Mq__Home *home)
+{
+    struct repair_progress now = {.kind = REPAIR_NONE};
+    if (home != NULL && home->repair != REPAIR_NONE && home->repair < REPAIRS) {
+        now = (struct repair_progress){.kind = (enum repair)home->repair,
+                                       .generation = home->generation,
+                                       .ordered_ms = home->repair_ms};
+    }
+    if (now.kind == p->kind && now.generation == p->generation && now.ordered_ms == p->ordered_ms) {
+        return false;
+    }
+    *p = now;
+    return true;
+}
+
+void repair_encode(const struct repair_progress *p, Mq__MailRepair *out)
+{
+    mq__mail_repair__init(out);
+    out->kind = p->kind;
+    out->generation = p->generation;
+    out->ordered_ms = p->ordered_ms;
+    out->step = p->step;
+    out->after = (ProtobufCBinaryData){sizeof(p->after), (uint8_t *)(uintptr_t)p->after.bytes};
+}
+
+struct repair_progress repair_decode(const Mq__MailRepair *m)
+{
+    struct repair_progress p = {.kind = REPAIR_NONE};
+    if (m != NULL && m->kind < REPAIRS && m->step <= REPAIR_TIDY &&
+        m->after.len == sizeof(p.after)) {
+        p.kind = (enum repair)m->kind;
+        p.generation = m->generation;
+        p.ordered_ms = m->ordered_ms;
+        p.step = (enum repair_step)m->step;
+        memcpy(p.after.bytes, m->after.data, sizeof(p.after));
+    }
+    return p;
+}
+
+/* ---- the scan ---- */
+
+/* With numbers above all that any store may have given out. */
+static struct dsync_mailbox describe(const Mq__Mailbox *m, const Mq__StoreCursor *copy)
+{
+    uint64_t uidnext = m->uidnext, modseq = m->highestmodseq;
+    for (size_t i = 0; i < m->n_stores; i++) {
+        uidnext = m->stores[i]->uidnext > uidnext ? m->stores[i]->uidnext : uidnext;
+        modseq = m->stores[i]->modseq > modseq ? m->stores[i]->modseq : modseq;
+    }
+    uidnext += NUMBERS_UNSEEN;
+    struct dsync_mailbox d = {.uidvalidity = m->uidvalidity,
+                              .uidnext = (uint32_t)(uidnext < UINT32_MAX ? uidnext : UINT32_MAX),
+                              .modseq = modseq + NUMBERS_UNSEEN,
+                              .messages = copy != NULL ? copy->messages : 0,
+                              .subscribed = m->subscribed != 0};
+    memcpy(d.guid.bytes, m->guid.data, sizeof(d.guid));
+    d.source = d.guid;
+    snprintf(d.name, sizeof(d.name), "%s", m->name);
+    return d;
+}
+
+static bool is_behind(const void *guid, const struct uuid *after)
+{
+    return memcmp(guid, after->bytes, sizeof(after->bytes)) > 0;
+}
+
+static bool has_work(const struct repair_progress *p, const Mq__Mailbox *m,
+                     const Mq__StoreCursor *home, const Mq__StoreCursor *copy)
+{
+    if (p->kind == REPAIR_RESTORE) { /* the record may not know what the home has lost */
+        return copy != NULL && (p->step == REPAIR_FOLDERS || home != NULL);
+    }
+    if (p->step == REPAIR_FOLDERS) {
+        return p->kind == REPAIR_REJOIN && home == NULL && copy != NULL && copy->messages > 0 &&
+               strcmp(m->name, "INBOX") != 0;
+    }
+    return home != NULL && (copy == NULL || copy->diverged > 0 || copy->messages != m->messages ||
+                            home->messages != m->messages);
+}
+
+void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
+                         const Mq__Mailbox *m)
+{
+    const Mq__StoreCursor *home = user_record_store(m, s->home),
+                          *copy = user_record_store(m, s->copy);
+    s->held = s->held || (m->held_messages > 0 && (home != NULL || copy != NULL));
+    if (p->kind == REPAIR_NONE || m->guid.len != sizeof(struct uuid)) {
+        return;
+    }
+    if (strcmp(m->name, "INBOX") == 0 && (home != NULL || copy != NULL)) {
+        *(home != NULL ? &s->inbox : &s->stray) = describe(m, copy);
+    }
+    if (uuid_zero(&s->mailbox.guid) && is_behind(m->guid.data, &p->after) &&
+        has_work(p, m, home, copy)) {
+        s->mailbox = describe(m, copy);
+        s->reported_uidnext = home == NULL || home->in_progress ? 0 : home->uidnext;
+        s->copy_uidnext = copy == NULL || copy->in_progress ? 0 : copy->uidnext;
+        s->discards = p->kind == REPAIR_SEED && copy != NULL && copy->diverged == 0;
+        s->unusable = copy == NULL || copy->uidvalidity != m->uidvalidity;
+    }
+}
+
+/* ---- the plan ---- */
+
+/* A store that lost its disk has made a new INBOX for stray mail. An INBOX that is older than that
+ * of the home may be the mail of a former owner of the name, and must never come home. UIDVALIDITY
+ * is a time in Dovecot. */
+static void adopt_stray_inbox(struct repair_scan *s, const struct repair_progress *p)
+{
+    if (p->kind == REPAIR_REJOIN && uuid_equal(&s->mailbox.guid, &s->inbox.guid) && s->unusable &&
+        s->stray.uidvalidity > s->inbox.uidvalidity) {
+        s->mailbox.source = s->stray.guid;
+    }
+}
+
+/* The copy is that of another person, or the home has lost everything. */
+static bool copy_is_older(const struct repair_scan *s)
+{
+    return !uuid_zero(&s->stray.guid) && s->stray.messages > 0 &&
+           s->stray.uidvalidity <= s->inbox.uidvalidity;
+}
+
+enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
+{
+    bool restores = p->kind == REPAIR_RESTORE, found = !uuid_zero(&s->mailbox.guid);
+    if (!restores && (s->held || copy_is_older(s))) {
+        *p =
+            (struct repair_progress){.kind = REPAIR_NONE}; /* an administrator decides that first */
+    }
+    if (p->kind == REPAIR_NONE || (p->step == REPAIR_TIDY && !restores)) {
+        return REPAIR_RUN;
+    }
+    if (p->step == REPAIR_FOLDERS) {
+        p->after = s->mailbox.guid;
+        p->step = found ? REPAIR_FOLDERS : REPAIR_MESSAGES;
+        return found ? REPAIR_SEND_FOLDER : REPAIR_ASK_AGAIN;
+    }
+    if (found) {
+        adopt_stray_inbox(s, p);
+        return REPAIR_COMPARE;
+    }
+    p->step = REPAIR_TIDY;
+    p->after = (struct uuid){0};
+    return restores ? REPAIR_RUN : REPAIR_OVERWRITE;
+}

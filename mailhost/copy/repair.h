@@ -1,0 +1,66 @@
+/* Makes the home and the copy of a user equal again, when normal runs cannot. An administrator
+ * orders that in the record (enum repair). This file decides what each run does then. Pure.
+ *
+ *   FOLDERS   Whole folders go to the home, one in each run. Restore: those that the home has lost
+ *             (work_folder.h). Repair: those that it never had.
+ *   MESSAGES  The gate compares mailboxes with the record (stranded.h). Messages that only the copy
+ *             has go to the home; a seed gives them up. dsync cannot put a message between two
+ *             others, so a mailbox of the copy with such a gap starts again. Then one run to the
+ *             copy compares everything.
+ *   TIDY      The home may have lost mail meanwhile, so its feed reports the user first. A restore
+ *             then compares once more. The last run removes the work folders, unless deletions are
+ *             held. Then the home's feed ends the order.
+ *
+ * Both feeds read the order from the record themselves, so neither can start this for the other.
+ * The copier keeps the progress in memory only. After a crash all steps begin again, and find
+ * nothing to do where they were done. */
+#ifndef MQ_MAILHOST_COPY_REPAIR_H
+#define MQ_MAILHOST_COPY_REPAIR_H
+
+#include "mailhost/helper/dsync_order.h"
+#include "proto/api.pb-c.h"
+#include "proto/feed.pb-c.h"
+#include "proto/states.h"
+
+enum repair_step { REPAIR_FOLDERS, REPAIR_MESSAGES, REPAIR_TIDY };
+
+struct repair_progress {
+    enum repair kind;
+    uint64_t generation, ordered_ms; /* name the order */
+    enum repair_step step;
+    struct uuid after; /* the step is done with the mailboxes up to this one */
+};
+
+/* Takes the order of the record. home: may be NULL. true: it is another one than before. */
+bool repair_follow(struct repair_progress *p, const Mq__Home *home);
+/* `out` borrows from p. */
+void repair_encode(const struct repair_progress *p, Mq__MailRepair *out);
+/* m: may be NULL. Anything that is not understood is REPAIR_NONE. */
+struct repair_progress repair_decode(const Mq__MailRepair *m);
+
+/* One pass of the gate over the user's mailboxes in the record, in the order of their GUIDs. */
+struct repair_scan {
+    const char *home, *copy;      /* stores; borrowed. All else is zero at first */
+    bool held;                    /* deletions of the user wait for an administrator */
+    struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */
+    uint32_t reported_uidnext;    /* the record has all that the home has there below it */
+    uint32_t copy_uidnext;        /* the same for the copy */
+    bool discards;                /* it is an image of the home, and has taken no mail of its own */
+    bool unusable;                /* the copy must start this mailbox again in any case */
+    struct dsync_mailbox inbox, stray; /* of the home; another INBOX, which only the copy has */
+};
+
+enum repair_action {
+    REPAIR_ASK_AGAIN,   /* the next step begins: scan again */
+    REPAIR_SEND_FOLDER, /* scan->mailbox */
+    REPAIR_COMPARE, /* scan->mailbox. If nothing of it must go home, set `after`, and scan again */
+    REPAIR_OVERWRITE, /* a run in which the copy gives up what only it has */
+    REPAIR_RUN        /* a normal run */
+};
+
+void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
+                         const Mq__Mailbox *m);
+/* After the scan. Moves p to where the work stands when the action has succeeded. */
+enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p);
+
+#endif

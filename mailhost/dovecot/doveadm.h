@@ -1,0 +1,41 @@
+/* Questions to doveadm. This process has no right to run it: the helper (helper.h) does, with one
+ * of the command lines of doveadm_command.h. */
+#ifndef MQ_MAILHOST_DOVECOT_DOVEADM_H
+#define MQ_MAILHOST_DOVECOT_DOVEADM_H
+
+#include "mailhost/process/child.h"
+
+/* EX_NOHOST of sysexits.h: some mailbox does not exist, and nothing worse. */
+#define DOVEADM_EX_NOTFOUND 68
+
+/* user: of a question about one, else NULL. file: the users of a question about several, else -1.
+ * NO_MEMORY, as child_ask(). */
+enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                          enum doveadm_ask ask, const char *user, int file);
+/* Lists the messages of one mailbox (DOVEADM_MESSAGES). NULL: DOVEADM_REJOINING. NO_MEMORY. */
+enum status doveadm_start_messages(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                                   const char *user, const struct uuid *mailbox);
+/* Appends what a session must be told because of this line of `doveadm config`, if anything: KEY=0
+ * with a NUL. NO_MEMORY, TOO_BIG. */
+enum status doveadm_setting(const char *line, struct buffer *settings);
+/* An IMAP session of this user on the child's pipes; settings as doveadm_setting made them.
+ * NO_MEMORY. */
+enum status doveadm_start_session(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                                  const char *user, const struct buffer *settings);
+/* Did a listing name all mailboxes? Yes, also when doveadm could not open some because they do not
+ * exist. Dovecot's list index goes on naming mailboxes that were deleted, and then `mailbox status`
+ * complains each time and ends with EX_NOHOST. Files beside the mailboxes are listed, too, and then
+ * it ends with EX_TEMPFAIL or EX_DATAERR. */
+bool doveadm_listing_whole(const struct child *c);
+/* What a child of doveadm_start() has for harmless() unless its owner has set another one. */
+bool doveadm_harmless(struct child *c, const char *line);
+/* Does this line say that an entry of the listing is a file and no mailbox? Then its name. */
+bool doveadm_file_name(const char *line, char *out_name, size_t size);
+/* Is this a Dovecot 2.4, which answers DOVEADM_SETTINGS and not DOVEADM_CONFIG? */
+bool doveadm_prints_sections(const struct child *c);
+/* DOVEADM_STATUS has ended. If it was whole and the user has a public namespace, this starts the
+ * child again for DOVEADM_PUBLIC, and returns true. No single command lists both. */
+bool doveadm_continue_public(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                             const char *user);
+
+#endif

@@ -1,0 +1,106 @@
+/* Three children, one after the other. */
+#include "mailhost/facts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log_line.h"
+#include "mailhost/dovecot/doveadm.h"
+
+struct named {
+    struct facts *facts;
+    uint32_t sweep;
+};
+
+static void take_user(void *arg, struct feed_user *u)
+{
+    struct named *n = arg;
+    if (u->seen == n->sweep && u->unknown == 0) {
+        store_facts_add_user(&n->facts->settings.facts, u->name);
+        n->facts->user = n->facts->user == NULL || u->mailboxes_n > 0 ? u->name : n->facts->user;
+    }
+}
+
+static void take_line(struct facts *f)
+{
+    if (f->step == FACTS_SETTINGS) {
+        dovecot_settings_take(&f->settings, f->line);
+    } else if (f->step == FACTS_SPACE) {
+        f->settings.facts.free_bytes = strtoull(f->line, NULL, 10);
+    }
+}
+
+static void on_output(struct child *c, const uint8_t *data, size_t size)
+{
+    struct facts *f = c->arg;
+    for (size_t i = 0; i < size; i++) {
+        if (data[i] != '\n') {
+            f->line[f->line_n] = (char)data[i];
+            f->line_n += f->line_n < sizeof(f->line) - 1;
+            continue;
+        }
+        f->line[f->line_n] = '\0';
+        take_line(f);
+        f->line_n = 0; /* a path stays in `line` */
+    }
+}
+
+static void ask(struct facts *f, enum facts_step step, enum doveadm_ask question, const char *about)
+{
+    f->step = step;
+    f->line_n = 0;
+    if (doveadm_start(&f->child, f->loop, f->config, question, about, -1) != OK) {
+        f->step = FACTS_IDLE;
+    }
+}
+
+static void on_ended(struct child *c)
+{
+    struct facts *f = c->arg;
+    f->cpu_us += c->cpu_us;
+    if (f->step == FACTS_SETTINGS && child_succeeded(c)) {
+        struct folder_names *names = &f->config->names;
+        dovecot_settings_end(&f->settings);
+        memcpy(names->prefix, f->settings.facts.prefix, sizeof(names->prefix));
+        names->separator = f->settings.facts.separator;
+    }
+    if (f->stopping) {
+        f->step = FACTS_IDLE;
+    } else if (!child_succeeded(c)) {
+        log_warn("event=feed.facts_failed step=%d exit=%lld signal=%d timed_out=%d error=\"%s\"",
+                 f->step, (long long)c->exit_status, c->signal, c->timed_out, c->error);
+        f->step = FACTS_IDLE;
+        f->known.version = 0;
+    } else if (f->step == FACTS_SETTINGS && f->user != NULL) {
+        ask(f, FACTS_PATH, DOVEADM_PATH, f->user);
+    } else if (f->step == FACTS_PATH) {
+        ask(f, FACTS_SPACE, DOVEADM_SPACE, f->line);
+    } else {
+        f->step = FACTS_IDLE;
+        f->known = f->settings.facts;
+    }
+}
+
+void facts_look(struct facts *f, struct roster *roster, uint32_t sweep)
+{
+    struct named n = {f, sweep};
+    if (f->step != FACTS_IDLE || f->stopping) {
+        return; /* the last look still waits for Dovecot */
+    }
+    memset(&f->settings, 0, sizeof(f->settings));
+    f->settings.copied = &f->config->copy_namespaces;
+    f->user = NULL;
+    f->child.output = on_output;
+    f->child.ended = on_ended;
+    f->child.arg = f;
+    roster_each(roster, take_user, &n);
+    ask(f, FACTS_SETTINGS, DOVEADM_SETTINGS, NULL);
+}
+
+void facts_stop(struct facts *f)
+{
+    f->stopping = true;
+    if (f->step != FACTS_IDLE) {
+        child_kill(&f->child);
+    }
+}

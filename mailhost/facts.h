@@ -1,0 +1,40 @@
+/* What Dovecot of this host is like, for `clusterctl copy check` (proto/store_facts.h). A handle.
+ *
+ *   facts_look   after each complete sweep, which has named the users
+ *   SETTINGS     `doveadm config -n`: version, plugins, namespaces, quota (dovecot_settings.h)
+ *   PATH         where Dovecot keeps the mail of one user
+ *   SPACE        what is free there
+ *
+ * When a question fails, nothing is known until the next sweep: an old answer could hide that
+ * somebody has just changed a setting. */
+#ifndef MQ_MAILHOST_FACTS_H
+#define MQ_MAILHOST_FACTS_H
+
+#include "mailhost/dovecot/dovecot_settings.h"
+#include "mailhost/mailbox/roster.h"
+#include "mailhost/process/child.h"
+
+#define FACTS_LINE_MAX 1024u /* what is longer is cut: none of our settings is */
+
+enum facts_step { FACTS_IDLE, FACTS_SETTINGS, FACTS_PATH, FACTS_SPACE };
+
+struct facts {
+    uv_loop_t *loop;
+    struct feed_config *config; /* gets its `names` here */ /* borrowed */
+    struct store_facts known; /* by the last look; version 0: nothing is */
+    enum facts_step step;
+    struct child child;
+    struct dovecot_settings settings; /* being read */
+    const char *user;                 /* whose mail shows the volume; borrowed from the roster */
+    char line[FACTS_LINE_MAX];
+    size_t line_n;
+    uint64_t cpu_us; /* of all looks; the owner clears it */
+    bool stopping;
+};
+
+/* f is zeroed at first, with loop and config set. sweep: the number of the one that has ended. */
+void facts_look(struct facts *f, struct roster *roster, uint32_t sweep);
+/* The memory stays until the loop has ended. */
+void facts_stop(struct facts *f);
+
+#endif

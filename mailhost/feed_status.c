@@ -1,0 +1,151 @@
+/* Counts what there is to say, packs it, submits it. */
+#include "mailhost/feed_status.h"
+
+#include "base/clock.h"
+#include "base/log_line.h"
+#include "base/must.h"
+
+struct sums {
+    uint64_t pending, mailboxes, oldest_ms;
+    uint64_t copies, unsure, copies_oldest_ms, now_ms;
+};
+
+static void take_oldest(uint64_t *oldest_ms, uint64_t at_ms)
+{
+    if (at_ms != 0 && (*oldest_ms == 0 || at_ms < *oldest_ms)) {
+        *oldest_ms = at_ms;
+    }
+}
+
+/* After a run the copy needs a moment to report what it got. */
+static void count_copies(struct sums *n, const struct copy_user *u)
+{
+    bool settles = u->copied_ms != 0 && n->now_ms < u->copied_ms + FEED_STATUS_COPIED_MS;
+    n->copies += u->since_ms != 0;
+    n->unsure += u->missing || (u->since_ms != 0 && u->copied_ms == 0);
+    take_oldest(&n->copies_oldest_ms, u->since_ms != 0 ? u->since_ms : settles ? u->copied_ms : 0);
+}
+
+static void count_user(void *arg, struct feed_user *u)
+{
+    struct sums *n = arg;
+    n->mailboxes += u->mailboxes_n;
+    n->pending += u->pending_since_ms != 0;
+    take_oldest(&n->oldest_ms, u->pending_since_ms);
+    count_copies(n, &u->copy);
+}
+
+struct problems_box {
+    struct problem_message rows[PROBLEMS_MAX];
+    Mq__FeedProblem *pointers[PROBLEMS_MAX];
+};
+
+static void fill_problems(const struct problems *t, struct problems_box *box, Mq__FeedStatus *out)
+{
+    for (uint32_t i = 0; i < t->n; i++) {
+        problem_encode(&t->items[i], &box->rows[i]);
+        box->pointers[i] = &box->rows[i].row;
+    }
+    out->n_problems = t->n;
+    out->problems = box->pointers;
+    out->more_problems = t->more;
+}
+
+static enum status submit(struct feed_status *s, struct call *call, bool last)
+{
+    const struct visit_world *w = s->world;
+    const struct feed_config *c = w->config;
+    struct sums n = {.now_ms = uv_now(w->loop)};
+    struct problems_box box;
+    Mq__StoreFacts facts;
+    static char version[] = FEED_VERSION;
+    uint64_t wall_ms = clock_wall_ms(&clock_system);
+    Mq__FeedStatus m = MQ__FEED_STATUS__INIT;
+    roster_each(s->roster, count_user, &n);
+    m.host = (char *)c->host;
+    m.site = (char *)c->site;
+    m.store = (char *)c->store;
+    m.version = version;
+    m.started_ms = s->started_ms;
+    m.stopping = last;
+    m.users = s->roster->users_n;
+    m.users_pending = n.pending;
+    m.mailboxes = n.mailboxes;
+    m.sweep_end_ms = s->sweep_end_ms;
+    m.sweep_took_ms = s->sweep_took_ms;
+    m.sweep_interval_ms = s->interval_ms;
+    m.pending_since_ms = n.oldest_ms == 0 ? 0 : wall_ms - (n.now_ms - n.oldest_ms);
+    m.copy_to = (char *)c->copy_store;
+    m.copy_waiting = n.copies;
+    m.copy_unsure = n.unsure;
+    m.copy_bytes_per_s = s->throttle != NULL ? throttle_rate(s->throttle, n.now_ms) : 0;
+    m.copy_port = c->copy_port;
+    m.copy_since_ms = n.copies_oldest_ms == 0 ? 0 : wall_ms - (n.now_ms - n.copies_oldest_ms);
+    store_facts_encode(s->facts, &facts);
+    m.facts = s->facts->version != 0 ? &facts : NULL;
+    fill_problems(w->problems, &box, &m);
+    return call_start(call, w->uplink, &m.base);
+}
+
+static void answered(struct call *c)
+{
+    struct feed_status *s = c->arg;
+    const Mq__FeedAnswer *a = s->partner != NULL ? c->settings : NULL;
+    if (c->request.outcome == MQ__OUTCOME__OUTCOME_REFUSED && c->status != STATUS_CLOSED) {
+        log_warn("event=feed.status_refused status=%s", status_name(c->status));
+    }
+    if (a != NULL && a->settings_version >= s->settings_version) { /* a node may be behind */
+        s->settings_version = a->settings_version;
+        s->partner(s->world->arg, a->copy_to);
+    }
+}
+
+void feed_status_send(struct feed_status *s)
+{
+    const struct visit_world *w = s->world;
+    if (s->call.waits || !uplink_ready(w->uplink)) {
+        return;
+    }
+    s->sent_ms = uv_now(w->loop);
+    s->sent_version = w->problems->version;
+    s->call = (struct call){.done = answered, .arg = s};
+    (void)submit(s, &s->call, false);
+}
+
+enum status feed_status_send_last(struct feed_status *s, void (*done)(struct call *c), void *arg)
+{
+    s->last_call = (struct call){.done = done, .arg = arg};
+    return submit(s, &s->last_call, true);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+    struct feed_status *s = t->data;
+    if (s->sent_ms == 0 || uv_now(s->world->loop) >= s->sent_ms + FEED_STATUS_MS ||
+        s->sent_version != s->world->problems->version) {
+        feed_status_send(s);
+    }
+}
+
+void feed_status_start(struct feed_status *s, const struct visit_world *world,
+                       struct roster *roster, const struct store_facts *facts)
+{
+    s->world = world;
+    s->roster = roster;
+    s->facts = facts;
+    s->started_ms = clock_wall_ms(&clock_system);
+    s->timer.data = s;
+    must(uv_timer_init(world->loop, &s->timer) == 0);
+    must(uv_timer_start(&s->timer, on_timer, FEED_STATUS_POLL_MS, FEED_STATUS_POLL_MS) == 0);
+}
+
+void feed_status_close(struct feed_status *s)
+{
+    uv_close((uv_handle_t *)&s->timer, NULL);
+}
+
+void feed_status_swept(struct feed_status *s, uint64_t took_ms)
+{
+    s->sweep_end_ms = clock_wall_ms(&clock_system);
+    s->sweep_took_ms = took_ms;
+}

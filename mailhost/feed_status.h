@@ -1,0 +1,42 @@
+/* The feed's report about itself (mq.FeedStatus), for `clusterctl feed list|show` and `status`. A
+ * handle. It goes out every FEED_STATUS_MS, and within FEED_STATUS_POLL_MS when a problem came or
+ * went. Nothing depends on a single report: the next one follows. */
+#ifndef MQ_MAILHOST_FEED_STATUS_H
+#define MQ_MAILHOST_FEED_STATUS_H
+
+#include "mailhost/mailbox/visit.h"
+#include "proto/store_facts.h"
+
+#define FEED_VERSION          "0.1.0"
+#define FEED_STATUS_MS        3000u
+#define FEED_STATUS_POLL_MS   500u
+#define FEED_STATUS_COPIED_MS 10000u
+
+struct feed_status {
+    const struct visit_world *world; /* borrowed, as the next two */
+    struct roster *roster;
+    const struct store_facts *facts;            /* version 0: not known */
+    const struct throttle *throttle;            /* NULL, as the next one: this feed cannot copy */
+    void (*partner)(void *arg, const char *to); /* FeedAnswer.copy_to; arg is that of the world */
+    uint64_t settings_version;
+    uv_timer_t timer;
+    struct call call, last_call;
+    uint64_t sent_ms, sent_version;
+    uint64_t started_ms, sweep_end_ms; /* Unix time */
+    uint64_t sweep_took_ms;
+    uint64_t interval_ms; /* from the start of a sweep to the next, as it is now */
+};
+
+/* s is zeroed, with interval_ms set. */
+void feed_status_start(struct feed_status *s, const struct visit_world *world,
+                       struct roster *roster, const struct store_facts *facts);
+/* Nothing more is sent by itself. The memory stays until the loop has ended. */
+void feed_status_close(struct feed_status *s);
+/* A look at all mailboxes has ended completely. */
+void feed_status_swept(struct feed_status *s, uint64_t took_ms);
+/* Sends a report at once, unless one is under way. */
+void feed_status_send(struct feed_status *s);
+/* The last report, which says `stopping`. As call_start(): CLOSED, FULL, TOO_BIG, NO_MEMORY. */
+enum status feed_status_send_last(struct feed_status *s, void (*done)(struct call *c), void *arg);
+
+#endif

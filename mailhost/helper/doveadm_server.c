@@ -1,0 +1,285 @@
+/* Each step waits for Dovecot, and for the end of the feed. */
+#include "mailhost/helper/doveadm_server.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+
+#define CONNECT_S   30 /* while Dovecot's queue of new connections is full */
+#define COMMAND_MAX (DSYNC_STATE_MAX + 16384u)
+#define HELLO       "VERSION\tdoveadm-server\t1\t0\n" /* minor 0: nothing is multiplexed */
+
+/* Inside a word Dovecot writes these bytes as \001 and a letter. */
+static const char special[] = "\001\t\r\n", letters[] = "1trn";
+
+bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(s->why, sizeof(s->why), format, args);
+    va_end(args);
+    s->end = end;
+    return false;
+}
+
+/* ---- bytes ---- */
+
+int doveadm_server_wait(struct doveadm_server *s, int one, int other, int ms)
+{
+    struct pollfd p[] = {{one, POLLIN, 0}, {other, POLLIN, 0}, {s->feed, POLLRDHUP, 0}};
+    int n;
+    do {
+        n = poll(p, one == s->feed ? 2 : 3, ms);
+    } while (n < 0 && errno == EINTR);
+    if (n < 0 || p[2].revents != 0) {
+        s->leave(s);
+    }
+    return p[0].revents != 0 ? one : p[1].revents != 0 ? other : -1;
+}
+
+/* Appends to the answer, so that it has at most `size` bytes. false: Dovecot has closed. */
+static bool read_answer(struct doveadm_server *s, int fd, size_t size)
+{
+    ssize_t n;
+    doveadm_server_wait(s, fd, -1, -1);
+    do {
+        n = recv(fd, s->answer + s->answer_n, size - s->answer_n, 0);
+    } while (n < 0 && errno == EINTR);
+    s->answer_n += n > 0 ? (size_t)n : 0;
+    return n > 0;
+}
+
+/* A line after which Dovecot waits for us. */
+static bool read_line(struct doveadm_server *s, int fd)
+{
+    s->answer_n = 0;
+    do {
+        if (!read_answer(s, fd, ANSWER_MAX)) {
+            return false;
+        }
+    } while (s->answer[s->answer_n - 1] != '\n');
+    return true;
+}
+
+static bool write_all(int fd, const char *text, size_t size)
+{
+    while (size > 0) {
+        ssize_t n = send(fd, text, size, MSG_NOSIGNAL);
+        if (n < 0 && errno != EINTR) {
+            return false;
+        }
+        text += n > 0 ? n : 0;
+        size -= n > 0 ? (size_t)n : 0;
+    }
+    return true;
+}
+
+/* ---- the connection ---- */
+
+/* Asks doveadm for base_dir. */
+static bool find_base(struct doveadm_server *s)
+{
+    struct doveadm_question q = {.ask = DOVEADM_BASE_DIR};
+    posix_spawn_file_actions_t actions;
+    const char **argv = doveadm_command(s->config, &q, -1);
+    size_t n = 0;
+    ssize_t got = 1;
+    int ends[2];
+    pid_t pid;
+    if (argv == NULL || pipe2(ends, O_CLOEXEC) != 0) {
+        free(argv);
+        return false;
+    }
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+    bool started = posix_spawn(&pid, argv[0], &actions, NULL, (char **)argv, environ) == 0;
+    posix_spawn_file_actions_destroy(&actions);
+    free(argv);
+    close(ends[1]);
+    while (started && got > 0 && n < sizeof(s->base) - 1) {
+        doveadm_server_wait(s, ends[0], -1, -1);
+        got = read(ends[0], s->base + n, sizeof(s->base) - 1 - n);
+        n += got > 0 ? (size_t)got : 0;
+    }
+    close(ends[0]);
+    if (started) {
+        waitpid(pid, NULL, 0);
+    }
+    s->base[n] = '\0';
+    s->base[strcspn(s->base, "\n")] = '\0';
+    return s->base[0] == '/';
+}
+
+bool doveadm_server_connect(struct doveadm_server *s)
+{
+    struct sockaddr_un a = {.sun_family = AF_UNIX};
+    struct timeval limit = {.tv_sec = CONNECT_S};
+    if (s->fd >= 0) {
+        return true;
+    }
+    if (s->base[0] != '/' && !find_base(s)) {
+        return doveadm_server_fail(
+            s, DSYNC_FAILED, "`%s config -h base_dir` does not say where Dovecot's sockets are",
+            s->config->doveadm);
+    }
+    int n = snprintf(a.sun_path, sizeof(a.sun_path), "%s/doveadm-server", s->base);
+    s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    setsockopt(s->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+    errno = ENAMETOOLONG;
+    if ((size_t)n >= sizeof(a.sun_path) || connect(s->fd, (struct sockaddr *)&a, sizeof(a)) != 0) {
+        doveadm_server_fail(s, DSYNC_FAILED, "cannot connect to Dovecot at %s/doveadm-server: %s",
+                            s->base, strerror(errno));
+        s->base[0] = '\0'; /* it may have moved */
+    } else if (!write_all(s->fd, HELLO, strlen(HELLO)) || !read_line(s, s->fd)) {
+        doveadm_server_fail(s, DSYNC_FAILED, "Dovecot closes connections to %s", a.sun_path);
+    } else if (s->answer_n != 2 || s->answer[0] != '+') {
+        doveadm_server_fail(s, DSYNC_FAILED,
+                            "Dovecot wants a password at %s. Only a socket of mode 0600 needs none",
+                            a.sun_path);
+    } else {
+        s->connected_ms = clock_monotonic_ms(&clock_system);
+        return true;
+    }
+    doveadm_server_disconnect(s);
+    return false;
+}
+
+void doveadm_server_disconnect(struct doveadm_server *s)
+{
+    if (s->fd >= 0) {
+        close(s->fd);
+    }
+    s->fd = -1;
+    s->answer_n = s->value_at = 0;
+}
+
+static bool lost(struct doveadm_server *s)
+{
+    doveadm_server_disconnect(s);
+    return doveadm_server_fail(s, DSYNC_FAILED,
+                               "Dovecot has closed the connection. Its log may say why");
+}
+
+bool doveadm_server_imitate(struct doveadm_server *s, int fd)
+{
+    bool named = read_line(s, fd) && write_all(fd, "+\n", 2) && read_line(s, fd);
+    s->answer_n = 0;
+    return named;
+}
+
+/* ---- commands ---- */
+
+bool doveadm_server_send(struct doveadm_server *s, const char *const *words)
+{
+    static char line[COMMAND_MAX];
+    size_t n = 0;
+    if (!doveadm_server_connect(s)) {
+        return false;
+    }
+    s->answer_n = s->value_at = 0;
+    for (const char *word = s->user; word != NULL; word = *words++) {
+        line[n++] = '\t';
+        for (; *word != '\0' && n < sizeof(line) - 4; word++) {
+            const char *at = strchr(special, *word);
+            if (at != NULL) {
+                line[n++] = '\001';
+            }
+            line[n++] = at != NULL ? letters[at - special] : *word;
+        }
+        if (n >= sizeof(line) - 4) {
+            return doveadm_server_fail(s, DSYNC_FAILED, "a command for Dovecot is too long");
+        }
+    }
+    line[n++] = '\n';
+    return write_all(s->fd, line, n) || lost(s);
+}
+
+/* Returns where the last line of the answer begins; NULL: more follows. */
+static const char *last_line(const struct doveadm_server *s)
+{
+    const char *end = s->answer + s->answer_n - 1;
+    if (s->answer_n < 3 || *end != '\n') {
+        return NULL;
+    }
+    const char *before = memrchr(s->answer, '\n', (size_t)(end - s->answer));
+    return before != NULL && (before[1] == '+' || before[1] == '-') ? before + 1 : NULL;
+}
+
+bool doveadm_server_receive(struct doveadm_server *s)
+{
+    const char *line;
+    while ((line = last_line(s)) == NULL) {
+        if (s->answer_n == ANSWER_MAX || !read_answer(s, s->fd, ANSWER_MAX)) {
+            return lost(s);
+        }
+    }
+    s->answer[s->answer_n - 1] = '\0';
+    s->answer_n = (size_t)(line - s->answer) - 1;
+    if (line[0] == '+') {
+        return true;
+    }
+    if (strcmp(line, "-NOUSER") == 0) {
+        return doveadm_server_fail(s, DSYNC_NO_USER, "Dovecot does not know this user");
+    }
+    if (strcmp(line, "-CHANGED") == 0 || strcmp(line, "-UNKNOWN") == 0) { /* 2.4 and 2.3 */
+        return doveadm_server_fail(s, DSYNC_AGAIN, "mailboxes have changed during the run");
+    }
+    return doveadm_server_fail(s, DSYNC_FAILED, "Dovecot ended the run with %s. Its log says why",
+                               line + 1);
+}
+
+bool doveadm_server_run(struct doveadm_server *s, const char *const *words)
+{
+    return doveadm_server_send(s, words) && doveadm_server_receive(s);
+}
+
+bool doveadm_server_expect(struct doveadm_server *s, const char *text)
+{
+    size_t n = strlen(text);
+    while (s->answer_n < n && memcmp(s->answer, text, s->answer_n) == 0) {
+        if (!read_answer(s, s->fd, n)) {
+            return lost(s);
+        }
+    }
+    if (memcmp(s->answer, text, s->answer_n) == 0) {
+        return true;
+    }
+    if (doveadm_server_receive(s)) {
+        doveadm_server_fail(s, DSYNC_FAILED, "Dovecot did not start dsync");
+    }
+    doveadm_server_disconnect(s);
+    return false;
+}
+
+const char *doveadm_server_value(struct doveadm_server *s)
+{
+    return doveadm_value(s->answer, s->answer_n, &s->value_at);
+}
+
+const char *doveadm_value(char *answer, size_t size, size_t *at)
+{
+    const char *end = *at < size ? memchr(answer + *at, '\t', size - *at) : NULL;
+    if (end == NULL) {
+        return NULL;
+    }
+    char *value = answer + *at, *out = value;
+    for (const char *in = value; in < end; in++) {
+        const char *letter = *in == '\001' ? strchr(letters, in[1]) : NULL;
+        *out++ = letter != NULL ? special[letter - letters] : *in;
+        in += letter != NULL;
+    }
+    *out = '\0';
+    *at = (size_t)(end - answer) + 1;
+    return value;
+}

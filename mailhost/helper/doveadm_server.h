@@ -1,0 +1,55 @@
+/* A client of Dovecot's socket doveadm-server, for a worker of the helper (dsync_worker.h). It
+ * blocks. One connection serves many commands, also of different users, because each new connection
+ * costs Dovecot a process.
+ *
+ *   doveadm_server_run(s, WORDS("mailbox create", name)) -> doveadm_server_value() for its output
+ *
+ * A command is one line with tabs between its words. The answer has a tab behind each value, and
+ * ends with the line `+`, or `-WORD` for a failure. After a failure `end` and `why` describe it. */
+#ifndef MQ_MAILHOST_HELPER_DOVEADM_SERVER_H
+#define MQ_MAILHOST_HELPER_DOVEADM_SERVER_H
+
+#include "mailhost/helper/dsync_order.h"
+
+#define ANSWER_MAX (4u * 1024u * 1024u)
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
+struct doveadm_server {
+    /* Set by the owner; borrowed. */
+    const struct feed_config *config;
+    const char *user;                        /* of the next commands */
+    int feed;                                /* a socket that may close while we wait for Dovecot */
+    void (*leave)(struct doveadm_server *s); /* then this ends the process */
+
+    int fd; /* -1: not connected */
+    uint64_t connected_ms;
+    char base[FEED_PATH_MAX]; /* Dovecot's base_dir; empty: not known */
+    enum dsync_end end;
+    char why[DSYNC_WHY_MAX];
+    size_t answer_n, value_at;
+    char answer[ANSWER_MAX + 1];
+};
+
+/* Sends a command, and reads its answer. words: ends with NULL. */
+bool doveadm_server_run(struct doveadm_server *s, const char *const *words);
+/* The next value of the answer; valid until the next command. NULL: there is none. */
+const char *doveadm_server_value(struct doveadm_server *s);
+/* The same for any answer, which it changes. at: 0 at first. */
+const char *doveadm_value(char *answer, size_t size, size_t *at);
+/* Sets `end` and `why`. Returns false. */
+bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* The single steps, for commands that start dsync. */
+bool doveadm_server_connect(struct doveadm_server *s); /* unless it is connected */
+void doveadm_server_disconnect(struct doveadm_server *s);
+bool doveadm_server_send(struct doveadm_server *s, const char *const *words);
+bool doveadm_server_receive(struct doveadm_server *s);
+/* Reads only as many bytes as `text` has. false: Dovecot has answered something else. */
+bool doveadm_server_expect(struct doveadm_server *s, const char *text);
+/* Takes the part of the server on this connection, until the client has named its command. */
+bool doveadm_server_imitate(struct doveadm_server *s, int fd);
+/* Returns which of the two can be read, or has ended; -1: neither within `ms` (-1: no limit). */
+int doveadm_server_wait(struct doveadm_server *s, int one, int other, int ms);
+
+#endif

@@ -1,0 +1,74 @@
+/* The messages between the feed (mailhost/dovecot/dsync.h) and a worker of its helper
+ * (dsync_worker.h). The feed sends an order and a text. The worker answers with one or two words,
+ * each with a text. Both are the same program, so the structs travel as they are. */
+#ifndef MQ_MAILHOST_HELPER_DSYNC_ORDER_H
+#define MQ_MAILHOST_HELPER_DSYNC_ORDER_H
+
+#include "mailhost/helper/doveadm_command.h"
+
+/* For about 2,200 mailboxes. A run without a state is slower, and copies the same. */
+#define DSYNC_STATE_MAX   (128u * 1024u)
+#define DSYNC_MAILBOX_MAX 1000u /* bytes of a name */
+#define DSYNC_UIDS_MAX    (16u * 1024u)
+#define DSYNC_WHY_MAX     1024
+
+/* UIDs and MODSEQs that a lost home may have given out, and never reported. */
+#define NUMBERS_UNSEEN 1000u
+
+enum dsync_task {
+    /* Runs of dsync: */
+    DSYNC_COPY,    /* this store has the user's copy. It must not have the mailbox `guid` */
+    DSYNC_HOME,    /* it is the home. The text is the state in base64, or empty */
+    DSYNC_PULL,    /* the home gets the mailbox `guid` of the copy, or WORK_REJOIN if that is 0 */
+    DSYNC_RESTORE, /* the home gets a mailbox back. Without a run if it has the mailbox */
+    /* No runs: */
+    DSYNC_CONNECT, /* connects to Dovecot. It has no answer */
+    DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
+    DSYNC_PROBE,   /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
+    /* No runs. The text of DSYNC_OK has these values (doveadm_value): */
+    DSYNC_LIST,    /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */
+    DSYNC_CHANGES, /* messages in `guid` from `modseq` on: UID, GUID, MODSEQ, flags, date, size */
+    /* No runs (work_folder.h). The text has UIDs, as IMAP writes them: */
+    DSYNC_LEND,
+    DSYNC_KEEP,
+    DSYNC_DISCARD,
+    DSYNC_RENEW,
+    DSYNC_TASKS
+};
+
+/* Work folders that may be left over, and go before the task. */
+enum dsync_tidy { TIDY_NOTHING, TIDY_PROBE, TIDY_REJOIN, TIDY_ALL };
+
+struct dsync_mailbox {
+    struct uuid guid;
+    struct uuid source; /* its GUID in the copy. That differs only for a stray INBOX */
+    uint32_t uidvalidity, uidnext;
+    uint64_t modseq, messages;
+    uint8_t subscribed;
+    char name[DSYNC_MAILBOX_MAX + 1];
+};
+
+struct dsync_order {
+    uint32_t task; /* enum dsync_task */
+    uint32_t tidy; /* enum dsync_tidy */
+    char user[USER_NAME_MAX + 1];
+    struct folder_names names;
+    struct dsync_mailbox mailbox;
+};
+
+enum dsync_end {
+    DSYNC_RUNS,         /* not yet */
+    DSYNC_OK,           /* at the copy: Dovecot has closed the stream, whatever the reason */
+    DSYNC_MORE,         /* a part is done; the same order does the rest */
+    DSYNC_AGAIN,        /* mailboxes have changed meanwhile; run again without a state */
+    DSYNC_NO_USER,      /* this Dovecot does not know the user */
+    DSYNC_SAME_STORAGE, /* the copy has the mailbox that it must not have */
+    DSYNC_FAILED
+};
+
+/* Its text has the first bytes of the stream (DSYNC_RUNS), the state (DSYNC_OK), or the reason. */
+struct dsync_word {
+    uint32_t end; /* enum dsync_end */
+};
+
+#endif

@@ -1,0 +1,303 @@
+/* One order after the other. work() sends the last word of each. */
+#include "mailhost/helper/dsync_worker.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/list.h"
+#include "mailhost/helper/work_folder.h"
+
+/* A younger connection has Dovecot's present settings. And an idle one gives its process back. */
+#define CONNECTION_MS  60000
+#define DSYNC_GREETING "\n+\nVERSION\tdsync\t"
+
+struct worker {
+    struct doveadm_server dovecot;
+    struct sockaddr_un door; /* where Dovecot connects to; no path: it is closed */
+    int door_fd;
+    char silence[24]; /* seconds after which dsync gives up */
+};
+
+/* ---- the door: one socket for one connection ---- */
+
+static void close_door(struct worker *w)
+{
+    if (w->door.sun_path[0] != '\0') {
+        unlink(w->door.sun_path);
+        *strrchr(w->door.sun_path, '/') = '\0';
+        rmdir(w->door.sun_path);
+        w->door.sun_path[0] = '\0';
+        close(w->door_fd);
+    }
+}
+
+/* In Dovecot's own directory: whatever confines Dovecot, it can connect there. */
+static bool open_door(struct worker *w)
+{
+    char *path = w->door.sun_path;
+    size_t size = sizeof(w->door.sun_path);
+    size_t n = (size_t)snprintf(path, size, "%s/mailfeed-XXXXXX", w->dovecot.base);
+    errno = ENAMETOOLONG;
+    if (n + sizeof("/s") > size || mkdtemp(path) == NULL) {
+        path[0] = '\0';
+        return false;
+    }
+    memcpy(path + n, "/s", sizeof("/s"));
+    w->door.sun_family = AF_UNIX;
+    w->door_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (w->door_fd >= 0 && bind(w->door_fd, (struct sockaddr *)&w->door, sizeof(w->door)) == 0 &&
+        listen(w->door_fd, 1) == 0) {
+        return true;
+    }
+    int why = errno;
+    close_door(w);
+    errno = why;
+    return false;
+}
+
+/* ---- the feed ---- */
+
+static void leave(struct doveadm_server *s) __attribute__((noreturn));
+static void leave(struct doveadm_server *s)
+{
+    close_door(container_of(s, struct worker, dovecot));
+    _exit(0);
+}
+
+/* stream: passed to the feed, and closed here; -1: none. */
+static void say(struct worker *w, enum dsync_end end, const char *text, size_t size, int stream)
+{
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof(int))];
+    } control = {.header = {CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}};
+    struct dsync_word word = {end};
+    struct iovec v[] = {{&word, sizeof(word)}, {(void *)text, size}};
+    struct msghdr m = {.msg_iov = v, .msg_iovlen = 2};
+    if (stream >= 0) {
+        memcpy(CMSG_DATA(&control.header), &stream, sizeof(stream));
+        m.msg_control = control.bytes;
+        m.msg_controllen = sizeof(control.bytes);
+    }
+    if (sendmsg(w->dovecot.feed, &m, MSG_NOSIGNAL) < 0) {
+        leave(&w->dovecot);
+    }
+    if (stream >= 0) {
+        close(stream);
+    }
+}
+
+/* ---- runs ---- */
+
+/* `doveadm sync -1` with these options. Dovecot comes to the door as a client of a doveadm-server.
+ * The command that it names there does not matter: the other store's worker writes its own. */
+static bool run_sync(struct worker *w, const struct dsync_order *o, const char *const *options)
+{
+    struct doveadm_server *s = &w->dovecot;
+    char destination[sizeof(w->door.sun_path) + 4];
+    struct setting_list more;
+    const char *words[16 + 2 * SETTING_LIST_MAX] = {"sync", "-1", "-T", w->silence};
+    size_t n = 4;
+    if (!doveadm_server_connect(s)) {
+        return false;
+    }
+    if (!open_door(w)) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "cannot make a socket for Dovecot in %s: %s",
+                                   s->base, strerror(errno));
+    }
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; more.n > 0 && i <= more.n; i++) {
+        words[n++] = "-n";
+        words[n++] = i == 0 ? o->names.prefix : more.items[i - 1];
+    }
+    while (*options != NULL) {
+        words[n++] = *options++;
+    }
+    snprintf(destination, sizeof(destination), "tcp:%s", w->door.sun_path);
+    words[n] = destination;
+    bool sent = doveadm_server_send(s, words);
+    bool knocks = sent && doveadm_server_wait(s, w->door_fd, s->fd, -1) == w->door_fd;
+    int stream = knocks ? accept4(w->door_fd, NULL, NULL, SOCK_CLOEXEC) : -1;
+    close_door(w);
+    if (stream >= 0 && doveadm_server_imitate(s, stream)) {
+        say(w, DSYNC_RUNS, NULL, 0, stream);
+    } else if (stream >= 0) {
+        close(stream);
+    }
+    return sent && doveadm_server_receive(s);
+}
+
+/* Without a state and without -f, dsync skips each mailbox whose totals are equal at both sites.
+ * But HIGHESTMODSEQ of a copy may be ahead, and then changed flags at home make it equal. */
+static bool run_home(struct worker *w, const struct dsync_order *o, const char *state)
+{
+    const char *full = state[0] == '\0' ? "-f" : NULL;
+    return run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", state, full));
+}
+
+static bool pull(struct doveadm_server *s, const struct dsync_order *o)
+{
+    struct worker *w = container_of(s, struct worker, dovecot);
+    char guid[UUID_TEXT_SIZE];
+    if (uuid_zero(&o->mailbox.guid)) {
+        work_folder_remove(s, o, WORK_REJOIN);
+        return run_sync(w, o, WORDS("-R", "-m", work_folder_name(o, WORK_REJOIN).text, "-s", ""));
+    }
+    uuid_format(&o->mailbox.guid, guid);
+    return run_sync(w, o, WORDS("-R", "-g", guid, "-s", ""));
+}
+
+/* The `+` that dsync-server begins with may also end a command, and then Dovecot reads the next one
+ * from this connection. So the feed gets it only after dsync's own greeting. */
+static bool run_copy(struct worker *w, const struct dsync_order *o)
+{
+    struct doveadm_server *s = &w->dovecot;
+    struct folder_name probe = {""};
+    char user[sizeof(o->user) + 2];
+    if (!uuid_zero(&o->mailbox.guid) && !work_folder_find(s, &o->mailbox.guid, &probe)) {
+        return false;
+    }
+    if (probe.text[0] != '\0') {
+        return doveadm_server_fail(s, DSYNC_SAME_STORAGE, "both hosts see the same folders");
+    }
+    snprintf(user, sizeof(user), "-u%s", o->user);
+    if (!doveadm_server_send(s, WORDS("dsync-server", user, "-T", w->silence)) ||
+        !doveadm_server_expect(s, DSYNC_GREETING)) {
+        return false;
+    }
+    say(w, DSYNC_RUNS, s->answer, s->answer_n, s->fd);
+    s->fd = -1;
+    return true;
+}
+
+static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *m)
+{
+    char guid[UUID_TEXT_SIZE], modseq[24];
+    uuid_format(&m->guid, guid);
+    snprintf(modseq, sizeof(modseq), "%llu", (unsigned long long)m->modseq);
+    return doveadm_server_run(
+        s, WORDS("fetch", "uid guid modseq flags date.received.unixtime size.virtual",
+                 "mailbox-guid", guid, "modseq", modseq));
+}
+
+/* ---- the worker ---- */
+
+#define IS_STRING(array) (memchr(array, '\0', sizeof(array)) != NULL)
+
+static bool order_valid(const struct dsync_order *o, const char *text, size_t text_n)
+{
+    static const char base64[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=";
+    bool uids = o->task >= DSYNC_LEND;
+    return o->task < DSYNC_TASKS && IS_STRING(o->user) && doveadm_user_valid(o->user) &&
+           IS_STRING(o->mailbox.name) && IS_STRING(o->names.prefix) &&
+           text_n <= (uids ? DSYNC_UIDS_MAX : DSYNC_STATE_MAX) &&
+           strspn(text, uids ? "0123456789:," : base64) == text_n;
+}
+
+static bool carry_out(struct worker *w, const struct dsync_order *o, const char *text)
+{
+    struct doveadm_server *s = &w->dovecot;
+    s->user = o->user;
+    if (o->tidy >= TIDY_PROBE) {
+        work_folder_remove(s, o, WORK_PROBE);
+    }
+    if (o->tidy >= TIDY_REJOIN) {
+        work_folder_remove(s, o, WORK_REJOIN);
+    }
+    if (o->tidy == TIDY_ALL) {
+        work_folder_remove(s, o, WORK_ASIDE);
+    }
+    switch ((enum dsync_task)o->task) {
+        case DSYNC_COPY:
+            return run_copy(w, o);
+        case DSYNC_HOME:
+            return run_home(w, o, text);
+        case DSYNC_PULL:
+            return pull(s, o);
+        case DSYNC_RESTORE:
+            return work_folder_restore(s, o, pull);
+        case DSYNC_LIST:
+            return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
+        case DSYNC_CHANGES:
+            return fetch_changes(s, &o->mailbox);
+        case DSYNC_RAISE:
+            return work_folder_raise(s, o, o->mailbox.name);
+        case DSYNC_PROBE:
+            return work_folder_probe(s, o);
+        case DSYNC_LEND:
+            return work_folder_lend(s, o, text);
+        case DSYNC_KEEP:
+            return work_folder_keep(s, o, text);
+        case DSYNC_DISCARD:
+            return work_folder_discard(s, o, text);
+        case DSYNC_RENEW:
+            return work_folder_renew(s, o, text);
+        case DSYNC_CONNECT:
+        case DSYNC_TASKS:
+            break;
+    }
+    return false;
+}
+
+static void work(struct worker *w)
+{
+    static struct {
+        struct dsync_order o;
+        char text[DSYNC_STATE_MAX + 2];
+    } order;
+    struct doveadm_server *s = &w->dovecot;
+    ssize_t n = recv(s->feed, &order, sizeof(order.o) + sizeof(order.text) - 1, 0);
+    if (n < (ssize_t)sizeof(order.o)) {
+        leave(s);
+    }
+    if (order.o.task == DSYNC_CONNECT) {
+        (void)doveadm_server_connect(s); /* the next order says what is wrong */
+        return;
+    }
+    size_t text_n = (size_t)n - sizeof(order.o);
+    order.text[text_n] = '\0';
+    bool done = order_valid(&order.o, order.text, text_n)
+                    ? carry_out(w, &order.o, order.text)
+                    : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
+    if (!done) {
+        say(w, s->end, s->why, strlen(s->why), -1);
+    } else if (order.o.task == DSYNC_LIST || order.o.task == DSYNC_CHANGES) {
+        bool fits = s->answer_n <= DSYNC_STATE_MAX;
+        say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
+    } else if (order.o.task != DSYNC_COPY) {
+        const char *state = order.o.task == DSYNC_HOME ? doveadm_server_value(s) : NULL;
+        say(w, DSYNC_OK, state,
+            state == NULL || strlen(state) > DSYNC_STATE_MAX ? 0 : strlen(state), -1);
+    }
+}
+
+void dsync_worker_serve(int feed, const struct feed_config *config)
+{
+    static struct worker w;
+    struct doveadm_server *s = &w.dovecot;
+    s->config = config;
+    s->feed = feed;
+    s->leave = leave;
+    s->fd = -1;
+    snprintf(w.silence, sizeof(w.silence), "%u",
+             (unsigned)((config->pull_deadline_ms + 999) / 1000));
+    umask(0077);
+    while (true) {
+        if (clock_monotonic_ms(&clock_system) - s->connected_ms >= CONNECTION_MS) {
+            doveadm_server_disconnect(s);
+        }
+        if (doveadm_server_wait(s, feed, s->fd, s->fd < 0 ? -1 : CONNECTION_MS) == feed) {
+            work(&w);
+        } else {
+            doveadm_server_disconnect(s);
+        }
+    }
+}

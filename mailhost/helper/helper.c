@@ -1,0 +1,389 @@
+/* One process for each child, so that each can simply wait for its own. */
+#include "mailhost/helper/helper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <poll.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "mailhost/helper/dsync_worker.h"
+
+#define EXIT_REFUSED 64
+#define REST_MS_MAX  1000 /* to wait for a busy child before it is killed */
+
+/* The kernel fills all of the control buffer, whose size is rounded up. */
+#define FDS_ROOM ((sizeof(union helper_control) - CMSG_LEN(0)) / sizeof(int))
+
+struct order { /* a question and what came with it */
+    struct doveadm_question q;
+    int fds[FDS_ROOM];
+    unsigned fds_n;
+};
+
+/* ---- the child ---- */
+
+/* Only the keeper holds the two ends of the lifeline when doveadm runs. When the keeper ends, the
+ * kernel closes one after the other, and signals the owner of the one that is still open: the
+ * child's group, by SIGKILL. PR_SET_PDEATHSIG would be simpler, but it is lost when the child
+ * becomes another user, as imap does. */
+static bool hold_lifeline(const int lifeline[2])
+{
+    bool held = true;
+    for (int i = 0; i < 2; i++) {
+        held = held && fcntl(lifeline[i], F_SETOWN, -getpid()) == 0 &&
+               fcntl(lifeline[i], F_SETSIG, SIGKILL) == 0 &&
+               fcntl(lifeline[i], F_SETFL, O_ASYNC) == 0;
+    }
+    return held;
+}
+
+/* A session must not notice that the feed is gone: Dovecot would expunge at its end. So it holds
+ * the other ends of its own pipes, sees no end of input, and its output never fails. */
+static bool hold_own_pipes(void)
+{
+    bool held = true;
+    for (int i = 0; i < 3; i++) {
+        char path[32];
+        snprintf(path, sizeof(path), "/proc/self/fd/%d", i);
+        held = held && open(path, O_RDWR) >= 0;
+    }
+    return held;
+}
+
+static void run_child(const struct order *o, const char *const *argv, const int lifeline[2])
+{
+    sigset_t none;
+    bool session = o->q.ask == DOVEADM_SESSION;
+    setsid();                            /* a group of its own */
+    bool held = hold_lifeline(lifeline); /* before its numbers are given to others */
+    for (int i = 0; i < 3; i++) {
+        dup2(o->fds[FD_IN + i], i);
+    }
+    if (!session && o->fds_n > FD_FILE) {
+        dup2(o->fds[FD_FILE], 3);
+    }
+    signal(SIGCHLD, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+    if (held && (!session || hold_own_pipes())) {
+        execv(argv[0], (char *const *)argv);
+    }
+    dprintf(STDERR_FILENO, "cannot run %s: %s\n", argv[0], strerror(errno));
+    _exit(127);
+}
+
+/* ---- the keeper ---- */
+
+static void on_child(int signal)
+{
+    (void)signal; /* it ends ppoll */
+}
+
+static void say(const struct order *o, struct helper_word word)
+{
+    send(o->fds[FD_FEED], &word, sizeof(word), MSG_NOSIGNAL);
+}
+
+/* The process runs, or waits for a disk. See proc(5). */
+static bool is_busy(pid_t pid)
+{
+    char text[128];
+    snprintf(text, sizeof(text), "/proc/%d/stat", pid);
+    int fd = open(text, O_RDONLY | O_CLOEXEC);
+    ssize_t n = read(fd, text, sizeof(text) - 1);
+    close(fd);
+    text[n > 0 ? n : 0] = '\0';
+    const char *name_end = strrchr(text, ')');
+    return name_end != NULL &&
+           (strncmp(name_end, ") R", 3) == 0 || strncmp(name_end, ") D", 3) == 0);
+}
+
+/* Dovecot creates a lock file first, and then writes its pid into it. If it is killed in between,
+ * the empty file blocks the mailbox for two minutes, deliveries included. A process that sleeps is
+ * not at that point. */
+static void wait_for_rest(pid_t pid)
+{
+    for (int ms = 0; ms < REST_MS_MAX && is_busy(pid); ms++) {
+        usleep(1000);
+    }
+}
+
+/* Until the child has ended. A session is killed, never asked to end: Dovecot would expunge. */
+static void wait_for_child(const struct order *o, pid_t pid)
+{
+    struct pollfd feed = {.fd = o->fds[FD_FEED], .events = POLLIN};
+    struct rusage used;
+    struct helper_word word = {0};
+    sigset_t none;
+    sigemptyset(&none);
+    while (wait4(pid, &word.status, WNOHANG, &used) == 0) {
+        unsigned char number = SIGKILL;
+        if (ppoll(&feed, 1, NULL, &none) <= 0) {
+            continue;
+        }
+        if (recv(feed.fd, &number, 1, 0) <= 0) {
+            feed.fd = -1;
+        }
+        int with = number == SIGTERM && o->q.ask != DOVEADM_SESSION ? SIGTERM : SIGKILL;
+        if (with == SIGKILL) {
+            wait_for_rest(pid);
+        }
+        if (kill(-pid, with) != 0) {
+            kill(pid, with); /* just started, it has no group yet */
+        }
+    }
+    word.cpu_us = (uint64_t)(used.ru_utime.tv_sec + used.ru_stime.tv_sec) * 1000000 +
+                  (uint64_t)(used.ru_utime.tv_usec + used.ru_stime.tv_usec);
+    say(o, word);
+}
+
+/* The feed may not enter homes, so the helper looks. A user without mail has no directory yet. */
+static uint64_t free_bytes(char *path)
+{
+    struct statvfs v;
+    while (statvfs(path, &v) != 0) {
+        char *slash = strrchr(path, '/');
+        if (slash == NULL || path[1] == '\0') {
+            return 0;
+        }
+        slash[slash == path] = '\0';
+    }
+    return (uint64_t)v.f_bavail * v.f_frsize;
+}
+
+static void say_space(const struct order *o)
+{
+    char path[sizeof(o->q.user) + 1];
+    snprintf(path, sizeof(path), "%.*s", (int)sizeof(o->q.user), o->q.user);
+    dprintf(o->fds[FD_OUT], "%llu\n", (unsigned long long)free_bytes(path));
+    say(o, (struct helper_word){0});
+}
+
+static void keep(const struct order *o, const struct feed_config *config)
+{
+    int lifeline[2];
+    sigset_t child;
+    int file = o->fds_n > FD_FILE ? o->fds[FD_FILE] : -1;
+    if (o->q.ask == DOVEADM_SPACE) {
+        say_space(o);
+        return;
+    }
+    const char **argv = doveadm_command(config, &o->q, file);
+    if (argv == NULL) {
+        dprintf(o->fds[FD_ERR], "the helper refuses this question\n");
+        say(o, (struct helper_word){.status = EXIT_REFUSED << 8});
+        return;
+    }
+    signal(SIGCHLD, on_child);
+    sigemptyset(&child);
+    sigaddset(&child, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &child, NULL);
+    pid_t pid = pipe2(lifeline, O_CLOEXEC) == 0 ? fork() : -1;
+    if (pid == 0) {
+        run_child(o, argv, lifeline);
+    }
+    if (pid < 0) {
+        dprintf(o->fds[FD_ERR], "cannot start a process: %s\n", strerror(errno));
+        say(o, (struct helper_word){.status = 127 << 8});
+        return;
+    }
+    for (unsigned i = FD_IN; i < o->fds_n; i++) {
+        close(o->fds[i]); /* else the feed would see no end of output */
+    }
+    say(o, (struct helper_word){.pid = pid});
+    wait_for_child(o, pid);
+}
+
+/* ---- the helper ---- */
+
+static bool is_pipe(int fd)
+{
+    struct stat st;
+    return fstat(fd, &st) == 0 && S_ISFIFO(st.st_mode) && (fcntl(fd, F_GETFL) & O_PATH) == 0;
+}
+
+static bool is_sealed(int fd)
+{
+    int seals = fcntl(fd, F_GET_SEALS);
+    return seals >= 0 && (seals & HELPER_SEALS) == HELPER_SEALS;
+}
+
+/* The child opens its pipes and its file anew, with our rights. So the feed may send nothing else
+ * than pipes and a memory file: it could name any file without a right to read it. */
+static bool order_valid(const struct order *o)
+{
+    if (o->q.ask == DOVEADM_DSYNC) {
+        return o->fds_n == FD_FEED + 1;
+    }
+    return o->fds_n >= FD_FILE && o->fds_n <= FDS_MAX && is_pipe(o->fds[FD_IN]) &&
+           is_pipe(o->fds[FD_OUT]) && is_pipe(o->fds[FD_ERR]) &&
+           (o->fds_n == FD_FILE || is_sealed(o->fds[FD_FILE]));
+}
+
+/* false: the feed has ended. */
+static bool receive(int feed, struct order *o)
+{
+    union helper_control control;
+    struct iovec v = {&o->q, sizeof(o->q)};
+    struct msghdr m = {.msg_iov = &v,
+                       .msg_iovlen = 1,
+                       .msg_control = control.bytes,
+                       .msg_controllen = sizeof(control.bytes)};
+    ssize_t n;
+    do {
+        n = recvmsg(feed, &m, MSG_CMSG_CLOEXEC);
+    } while (n < 0 && errno == EINTR);
+    const struct cmsghdr *c = n > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+    o->fds_n = 0;
+    if (c != NULL && c->cmsg_type == SCM_RIGHTS) {
+        o->fds_n = (unsigned)((c->cmsg_len - CMSG_LEN(0)) / sizeof(int));
+        memcpy(o->fds, CMSG_DATA(c), o->fds_n * sizeof(int));
+    }
+    if (n != sizeof(o->q)) {
+        o->q.ask = UINT32_MAX; /* refused */
+    }
+    return n > 0;
+}
+
+/* Returns the socket under a number of its own. 0, 1 and 2 are open from then on: what a keeper
+ * opens must not get them. */
+static int take_socket(int socket)
+{
+    int feed = fcntl(socket, F_DUPFD_CLOEXEC, 3), fd;
+    close(socket);
+    do {
+        fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+    } while (fd >= 0 && fd < 3);
+    close(fd);
+    return feed;
+}
+
+struct children {
+    uint64_t keepers;
+    unsigned workers_n;
+    pid_t workers[HELPER_WORKERS_MAX];
+};
+
+/* There is one keeper for a sweep, one for a look for hints, and one for each visit. More must
+ * wait. Workers stay, so nothing waits for their end. */
+static void reap(struct children *c, uint64_t keepers_max)
+{
+    pid_t pid;
+    while ((pid = waitpid(-1, NULL, c->keepers > keepers_max ? 0 : WNOHANG)) > 0) {
+        unsigned i = 0;
+        while (i < c->workers_n && c->workers[i] != pid) {
+            i++;
+        }
+        if (i < c->workers_n) {
+            c->workers[i] = c->workers[--c->workers_n];
+        } else {
+            c->keepers--;
+        }
+    }
+}
+
+static void start(struct children *c, int feed, const struct order *o,
+                  const struct feed_config *config)
+{
+    bool worker = o->q.ask == DOVEADM_DSYNC;
+    pid_t pid = worker && c->workers_n == HELPER_WORKERS_MAX ? -1 : fork();
+    if (pid == 0) {
+        close(feed);
+        if (worker) {
+            dsync_worker_serve(o->fds[FD_FEED], config);
+        }
+        keep(o, config);
+        _exit(0);
+    }
+    if (pid > 0 && worker) {
+        c->workers[c->workers_n++] = pid;
+    } else if (pid > 0) {
+        c->keepers++;
+    }
+}
+
+void helper_serve(int socket, const struct feed_config *config)
+{
+    struct order o;
+    struct children children = {0};
+    int feed = take_socket(socket);
+    prctl(PR_SET_NAME, "mailfeed-helper");
+    while (receive(feed, &o)) {
+        reap(&children, config->imap_children_max + 1);
+        if (order_valid(&o)) {
+            start(&children, feed, &o, config);
+        }
+        for (unsigned i = 0; i < o.fds_n; i++) {
+            close(o.fds[i]);
+        }
+    }
+    /* The others end, too, because the feed has. When we are gone, systemd kills what is left, and
+     * a worker could not remove its socket. */
+    while (waitpid(-1, NULL, 0) > 0) {
+    }
+}
+
+/* ---- the start of a feed, while it is still root ---- */
+
+int helper_start(const struct feed_config *config)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
+        return -1;
+    }
+    pid_t pid = fork();
+    if (pid == 0) {
+        close(ends[0]);
+        setsid(); /* a terminal's ^C is for the feed */
+        helper_serve(ends[1], config);
+        _exit(0);
+    }
+    close(ends[1]);
+    if (pid < 0) {
+        close(ends[0]);
+        return -1;
+    }
+    return ends[0];
+}
+
+enum status helper_give_up_rights(const char *user, bool reads_queue, struct error *e)
+{
+    static const char *const readers[] = {"postdrop", "adm", "systemd-journal"};
+    gid_t groups[64];
+    if (geteuid() != 0) {
+        return OK;
+    }
+    const struct passwd *p = getpwnam(user);
+    if (p == NULL || p->pw_uid == 0) {
+        return error_set(e, STATUS_NOT_FOUND,
+                         "[feed] user: '%s' is no user without rights of this machine. Create it "
+                         "(useradd --system %s), or name another one",
+                         user, user);
+    }
+    uid_t uid = p->pw_uid;
+    gid_t gid = p->pw_gid;
+    int n = initgroups(user, gid) == 0 ? getgroups(60, groups) : -1;
+    for (size_t i = 0; n >= 0 && reads_queue && i < sizeof(readers) / sizeof(*readers); i++) {
+        const struct group *g = getgrnam(readers[i]);
+        if (g != NULL) {
+            groups[n++] = g->gr_gid;
+        }
+    }
+    if (n < 0 || setgroups((size_t)n, groups) != 0 || setresgid(gid, gid, gid) != 0 ||
+        setresuid(uid, uid, uid) != 0 || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0) {
+        return error_set(e, STATUS_PERMISSION, "cannot become user '%s': %s", user,
+                         strerror(errno));
+    }
+    return OK;
+}

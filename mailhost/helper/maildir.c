@@ -1,0 +1,89 @@
+/* The kernel renames a directory only over an empty one. So no message can get lost here. */
+#include "mailhost/helper/maildir.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define UIDLIST   "dovecot-uidlist"
+#define KEYWORDS  "dovecot-keywords"
+#define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+
+enum { INBOX, INBOX_CONTROL, STAGED, STAGED_CONTROL, STAGED_NEW, STAGED_CUR, DIRECTORIES };
+
+bool maildir_exists(const char *path)
+{
+    int fd = open(path, DIRECTORY);
+    bool exists = faccessat(fd, "cur", F_OK, 0) == 0;
+    close(fd);
+    return exists;
+}
+
+static bool have_one_owner(const int fds[DIRECTORIES])
+{
+    struct stat st[DIRECTORIES];
+    for (int i = 0; i < DIRECTORIES; i++) {
+        if (fds[i] < 0 || fstat(fds[i], &st[i]) != 0) {
+            return false;
+        }
+        if (st[i].st_uid != st[0].st_uid) {
+            errno = EPERM;
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Afterwards one rename moves all messages. */
+static bool gather_in_cur(const int fds[DIRECTORIES])
+{
+    const struct dirent *e;
+    DIR *d = fdopendir(dup(fds[STAGED_NEW]));
+    if (d == NULL) {
+        return false;
+    }
+    while ((e = readdir(d)) != NULL &&
+           (e->d_name[0] == '.' ||
+            renameat(fds[STAGED_NEW], e->d_name, fds[STAGED_CUR], e->d_name) == 0)) {
+    }
+    closedir(d);
+    return e == NULL;
+}
+
+static bool move_under_lock(const int fds[DIRECTORIES])
+{
+    int from = fds[STAGED_CONTROL], to = fds[INBOX_CONTROL];
+    int lock = openat(to, UIDLIST ".lock", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    if (lock < 0) {
+        return false;
+    }
+    bool moved = renameat(fds[STAGED], "cur", fds[INBOX], "cur") == 0;
+    if (moved && renameat(from, UIDLIST, to, UIDLIST) != 0) {
+        renameat(fds[INBOX], "cur", fds[STAGED], "cur"); /* Dovecot makes an empty one again */
+        moved = false;
+    }
+    moved = moved && (renameat(from, KEYWORDS, to, KEYWORDS) == 0 || errno == ENOENT);
+    close(lock);
+    unlinkat(to, UIDLIST ".lock", 0);
+    return moved && fsync(fds[INBOX]) == 0 && fsync(to) == 0;
+}
+
+bool maildir_replace(const struct maildir *inbox, const struct maildir *staged)
+{
+    int fds[DIRECTORIES] = {[INBOX] = open(inbox->path, DIRECTORY),
+                            [INBOX_CONTROL] = open(inbox->control, DIRECTORY),
+                            [STAGED] = open(staged->path, DIRECTORY | O_NOFOLLOW),
+                            [STAGED_CONTROL] = open(staged->control, DIRECTORY | O_NOFOLLOW)};
+    fds[STAGED_NEW] = openat(fds[STAGED], "new", DIRECTORY | O_NOFOLLOW);
+    fds[STAGED_CUR] = openat(fds[STAGED], "cur", DIRECTORY | O_NOFOLLOW);
+    bool replaced = have_one_owner(fds) && gather_in_cur(fds) && move_under_lock(fds);
+    int why = errno;
+    for (int i = 0; i < DIRECTORIES; i++) {
+        close(fds[i]);
+    }
+    errno = why;
+    return replaced;
+}

@@ -1,0 +1,333 @@
+/* Sequences of doveadm commands. The order of the commands makes them safe to repeat. */
+#include "mailhost/helper/work_folder.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "mailhost/helper/maildir.h"
+
+#define RUN(s, ...)   doveadm_server_run(s, WORDS(__VA_ARGS__))
+#define WORK_SCRIPTS  WORK_FOLDER "scripts" /* exists until a restored INBOX has its attributes */
+#define REPLACE_TRIES 5                     /* while new mail keeps coming */
+
+struct word {
+    char text[UUID_TEXT_SIZE];
+};
+
+static struct word number(uint64_t n)
+{
+    struct word w;
+    snprintf(w.text, sizeof(w.text), "%" PRIu64, n);
+    return w;
+}
+
+static struct word hex(const struct uuid *guid)
+{
+    struct word w;
+    uuid_format(guid, w.text);
+    return w;
+}
+
+static struct folder_name joined(const char *first, const char *second)
+{
+    struct folder_name name;
+    text_format(name.text, sizeof(name.text), "%s%s", first, second);
+    return name;
+}
+
+struct folder_name work_folder_name(const struct dsync_order *o, const char *folder)
+{
+    return joined(o->names.prefix, folder);
+}
+
+/* The folder that will replace o->mailbox. Dovecot renames only inside one namespace. */
+static struct folder_name staged_name(const struct doveadm_server *s, const struct dsync_order *o)
+{
+    struct setting_list more;
+    const char *prefix = o->names.prefix;
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; i < more.n; i++) {
+        if (strncmp(o->mailbox.name, more.items[i], strlen(more.items[i])) == 0) {
+            prefix = more.items[i];
+        }
+    }
+    return joined(joined(prefix, WORK_FOLDER).text, hex(&o->mailbox.guid).text);
+}
+
+/* ---- questions ---- */
+
+/* The first value of the answer; empty: the command has failed. */
+static struct folder_name ask(struct doveadm_server *s, const char *const *words)
+{
+    const char *value = doveadm_server_run(s, words) ? doveadm_server_value(s) : NULL;
+    return joined(value != NULL ? value : "", "");
+}
+
+/* Dovecot takes the name for a pattern, so the answer may have other mailboxes, too. */
+static struct folder_name status_of(struct doveadm_server *s, const char *field, const char *name)
+{
+    const char *listed, *value;
+    bool answered = RUN(s, "mailbox status", "--", field, name);
+    while (answered && (listed = doveadm_server_value(s)) != NULL &&
+           (value = doveadm_server_value(s)) != NULL) {
+        if (strcmp(listed, name) == 0) {
+            return joined(value, "");
+        }
+    }
+    return joined("", "");
+}
+
+static uint64_t count_of(struct doveadm_server *s, const char *field, const char *name)
+{
+    return strtoull(status_of(s, field, name).text, NULL, 10);
+}
+
+/* A file that is listed as a folder makes the command fail, but it still prints all others. After a
+ * crash an empty work folder may have the GUID of the mailbox that it has become. */
+static bool find_among(struct doveadm_server *s, const char *const *listing,
+                       const struct uuid *guid, struct folder_name *out)
+{
+    const char *name, *its;
+    bool answered = doveadm_server_run(s, listing);
+    while ((name = doveadm_server_value(s)) != NULL && (its = doveadm_server_value(s)) != NULL) {
+        answered = true;
+        if (strcmp(its, hex(guid).text) == 0 &&
+            (out->text[0] == '\0' || strstr(name, WORK_FOLDER) == NULL)) {
+            *out = joined(name, "");
+        }
+    }
+    return answered;
+}
+
+bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct folder_name *out)
+{
+    char prefix[SETTING_ITEM_MAX];
+    out->text[0] = '\0';
+    return find_among(s, WORDS("mailbox status", "guid", "*", "*"), guid, out) &&
+           (!feed_config_public(s->config, s->user, prefix) ||
+            find_among(s, WORDS("mailbox status", "guid", joined(prefix, "*").text), guid, out));
+}
+
+/* ---- single steps ---- */
+
+void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder)
+{
+    struct folder_name name = work_folder_name(o, folder);
+    /* Ask first, or Dovecot logs an error. Only for a pattern it looks whether the folder
+     * exists. */
+    if (ask(s, WORDS("mailbox list", "--", joined(name.text, "%").text)).text[0] != '\0') {
+        (void)RUN(s, "mailbox delete", "--", name.text);
+    }
+}
+
+/* A work folder gets another GUID if somebody opens it while Dovecot makes it. It may exist. */
+static bool create_with_guid(struct doveadm_server *s, const struct uuid *guid, const char *name)
+{
+    (void)RUN(s, "mailbox create", "-g", hex(guid).text, "--", name);
+    return strcmp(status_of(s, "guid", name).text, hex(guid).text) == 0 ||
+           RUN(s, "mailbox update", "--mailbox-guid", hex(guid).text, "--", name);
+}
+
+bool work_folder_probe(struct doveadm_server *s, const struct dsync_order *o)
+{
+    work_folder_remove(s, o, WORK_PROBE);
+    return uuid_zero(&o->mailbox.guid) ||
+           create_with_guid(s, &o->mailbox.guid, work_folder_name(o, WORK_PROBE).text);
+}
+
+bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, const char *name)
+{
+    return RUN(s, "mailbox update", "--min-next-uid", number(o->mailbox.uidnext).text,
+               "--min-highest-modseq", number(o->mailbox.modseq).text, "--", name);
+}
+
+/* verb: copy or move. */
+static bool fill(struct doveadm_server *s, const struct dsync_order *o, const char *verb,
+                 const char *folder, const char *uids)
+{
+    struct folder_name name = work_folder_name(o, folder);
+    (void)RUN(s, "mailbox create", "--", name.text); /* it may exist */
+    return RUN(s, verb, "--", name.text, "mailbox-guid", hex(&o->mailbox.source).text, "uid", uids);
+}
+
+bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+{
+    work_folder_remove(s, o, WORK_REJOIN);
+    return fill(s, o, "copy", WORK_REJOIN, uids);
+}
+
+bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+{
+    struct folder_name name;
+    if (!work_folder_find(s, &o->mailbox.guid, &name)) {
+        return false;
+    }
+    if (name.text[0] == '\0') {
+        return doveadm_server_fail(s, DSYNC_FAILED, "the home no longer has %s", o->mailbox.name);
+    }
+    if (uids[0] != '\0' && !RUN(s, "move", "--", name.text, "mailbox",
+                                work_folder_name(o, WORK_REJOIN).text, "uid", uids)) {
+        return false;
+    }
+    work_folder_remove(s, o, WORK_REJOIN);
+    return true;
+}
+
+bool work_folder_discard(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+{
+    return uids[0] == '\0' || fill(s, o, "move", WORK_ASIDE, uids);
+}
+
+/* ---- a folder takes the place of an empty one ---- */
+
+static bool move_children(struct doveadm_server *s, char separator, const char *from,
+                          const char *to)
+{
+    struct folder_name pattern = joined(from, (char[]){separator, '%', '\0'}), child, last = {""};
+    size_t n = strlen(from);
+    while (child = ask(s, WORDS("mailbox list", "--", pattern.text)),
+           strncmp(child.text, pattern.text, n + 1) == 0 && strcmp(child.text, last.text) != 0) {
+        if (!RUN(s, "mailbox rename", "--", child.text, joined(to, child.text + n).text)) {
+            return false;
+        }
+        last = child;
+    }
+    return true;
+}
+
+static bool replace(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
+                    const char *name)
+{
+    struct folder_name from = ask(s, WORDS("mailbox path", "--", staged));
+    struct folder_name to = ask(s, WORDS("mailbox path", "--", name));
+    if (strcmp(name, "INBOX") == 0 && maildir_exists(from.text)) {
+        struct folder_name from_control =
+            ask(s, WORDS("mailbox path", "-t", "control", "--", staged));
+        struct folder_name to_control = ask(s, WORDS("mailbox path", "-t", "control", name));
+        (void)status_of(s, "uidnext", name); /* Dovecot makes an INBOX when somebody opens it */
+        if (!maildir_replace(&(struct maildir){to.text, to_control.text},
+                             &(struct maildir){from.text, from_control.text})) {
+            return doveadm_server_fail(s, DSYNC_FAILED, "cannot replace the Maildir %s: %s",
+                                       to.text, strerror(errno));
+        }
+        (void)RUN(s, "mailbox delete", "-e", "--", staged);
+        return RUN(s, "search", "mailbox", name, "uid", "1"); /* makes Dovecot index it anew */
+    }
+    if (status_of(s, "guid", name).text[0] != '\0' && !RUN(s, "mailbox delete", "-e", "--", name)) {
+        return false;
+    }
+    if (RUN(s, "mailbox rename", "--", staged, name)) {
+        return true;
+    }
+    /* In most layouts a name is taken as long as folders lie below it. */
+    if (move_children(s, o->names.separator, name, staged)) {
+        (void)RUN(s, "mailbox delete", "-e", "--", name);
+    }
+    if (RUN(s, "mailbox rename", "--", staged, name)) {
+        return true;
+    }
+    (void)move_children(s, o->names.separator, staged, name);
+    return false;
+}
+
+/* The folder gets its GUID even if it did not exist. Dovecot remembers deleted GUIDs, and dsync
+ * never makes such a folder again. */
+bool work_folder_renew(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+{
+    const struct dsync_mailbox *m = &o->mailbox;
+    struct folder_name name, staged = staged_name(s, o);
+    if (!work_folder_find(s, &m->source, &name) || !work_folder_discard(s, o, uids)) {
+        return false;
+    }
+    if (name.text[0] == '\0') {
+        name = joined(m->name, "");
+        if (count_of(s, "messages", name.text) > 0) {
+            return true; /* another folder has the name; the next run renames it */
+        }
+    }
+    (void)RUN(s, "mailbox create", "--", staged.text); /* it may exist */
+    /* Dovecot forgets the index of a Maildir only when its UIDVALIDITY changes. */
+    return RUN(s, "mailbox update", "--uid-validity", "1", "--", staged.text) &&
+           replace(s, o, staged.text, name.text) &&
+           RUN(s, "mailbox update", "--mailbox-guid", hex(&m->guid).text, "--uid-validity",
+               number(m->uidvalidity).text, "--", name.text);
+}
+
+/* ---- restore ---- */
+
+static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
+                         const char *name)
+{
+    const struct dsync_mailbox *m = &o->mailbox;
+    if (count_of(s, "messages", staged) < m->messages) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "the copy did not send all messages of %s",
+                                   name);
+    }
+    if (!work_folder_raise(s, o, staged)) {
+        return false;
+    }
+    for (int i = 0; i < REPLACE_TRIES; i++) {
+        struct folder_name guid = status_of(s, "guid", name);
+        if (strcmp(guid.text, hex(&m->guid).text) == 0) {
+            return true;
+        }
+        if ((guid.text[0] == '\0' ||
+             RUN(s, "move", "--", staged, "mailbox-guid", guid.text, "all")) &&
+            replace(s, o, staged, name)) {
+            return true;
+        }
+    }
+    /* The new mail must not stay where nobody reports or copies it. */
+    if (status_of(s, "guid", name).text[0] != '\0' || RUN(s, "mailbox create", "--", name)) {
+        (void)RUN(s, "move", "--", name, "mailbox", staged, "uid",
+                  joined(number(m->uidnext - NUMBERS_UNSEEN).text, ":4294967294").text);
+    }
+    return false;
+}
+
+bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
+                         bool (*pull)(struct doveadm_server *s, const struct dsync_order *o))
+{
+    const struct dsync_mailbox *m = &o->mailbox;
+    struct folder_name name, staged = staged_name(s, o),
+                             scripts = work_folder_name(o, WORK_SCRIPTS);
+    bool inbox = strcmp(m->name, "INBOX") == 0;
+    if (!work_folder_find(s, &m->guid, &name)) {
+        return false;
+    }
+    if (name.text[0] != '\0' && strcmp(name.text, staged.text) != 0) {
+        /* Sieve scripts travel as attributes of the INBOX, and only when it has this name. */
+        if (inbox && status_of(s, "guid", scripts.text).text[0] != '\0') {
+            (void)RUN(s, "mailbox delete", "-e", "--", staged.text);
+            /* A Maildir has got a new index, which has forgotten the raised MODSEQ. */
+            if (!pull(s, o) || !work_folder_raise(s, o, name.text)) {
+                return false;
+            }
+            work_folder_remove(s, o, WORK_SCRIPTS);
+        }
+        bool old_backup = count_of(s, "uidnext", name.text) + NUMBERS_UNSEEN < m->uidnext;
+        return !old_backup || work_folder_raise(s, o, name.text);
+    }
+    /* Only a younger mailbox gives way. UIDVALIDITY is a time in Dovecot. */
+    uint64_t rival = count_of(s, "uidvalidity", m->name);
+    bool taken = rival != 0 && rival < m->uidvalidity;
+    struct folder_name place = joined(m->name, taken ? joined("-", hex(&m->guid).text).text : "");
+    if (inbox && taken) {
+        return true; /* the copy has made this one; a repair brings its mail home */
+    }
+    if (inbox) {
+        (void)RUN(s, "mailbox create", "--", scripts.text); /* it may exist */
+    }
+    bool restored = (name.text[0] != '\0' || create_with_guid(s, &m->guid, staged.text)) &&
+                    RUN(s, "mailbox update", "--uid-validity", number(m->uidvalidity).text, "--",
+                        staged.text) &&
+                    pull(s, o) && put_in_place(s, o, staged.text, place.text);
+    if (restored && m->subscribed) {
+        (void)RUN(s, "mailbox subscribe", "--", place.text);
+    }
+    return restored && (!inbox || doveadm_server_fail(s, DSYNC_MORE, "its attributes follow"));
+}

@@ -1,0 +1,127 @@
+/* The users that this feed follows, and what it believes that the cluster knows of each: one cursor
+ * a mailbox. Memory only.
+ *
+ *   roster_get() when a user is first seen -> its cursors are loaded from the cluster (`loaded`)
+ *   -> listings are compared with them (roster_differs) -> an applied page moves them
+ *
+ * A refusal that speaks of another cursor unloads them. There are at most users_max users (FULL
+ * above that: the owner names them), with PULL_MAILBOXES_MAX mailboxes each. A wrong belief does no
+ * harm: the cluster compares each page with the truth. */
+#ifndef MQ_MAILHOST_MAILBOX_ROSTER_H
+#define MQ_MAILHOST_MAILBOX_ROSTER_H
+
+#include "base/deletions.h"
+#include "base/identity.h"
+#include "base/list.h"
+#include "mailhost/copy/copier.h"
+#include "mailhost/dovecot/imap_pull.h"
+#include "mailhost/dovecot/listing.h"
+#include "mailhost/cluster/ask.h"
+
+#define ROSTER_BUCKETS 16384u
+
+struct feed_mailbox {
+    struct uuid guid;
+    struct pull_cursor cursor;
+    uint64_t name_hash; /* of the name as reports have it */
+    uint64_t twin_hash; /* of another mailbox with this GUID, which is not reported; 0: none */
+    uint32_t seen;      /* the last sweep that saw it */
+    uint32_t subscribed_seen;
+    uint32_t messages;   /* that the record has of this store */
+    uint32_t lost_today; /* its part of the user's `day` */
+    uint64_t diverged;   /* UIDs under which this store has another message than the record */
+    enum mailbox_use use;
+    bool present, subscribed;
+    bool missed; /* in vain its user's last visit looked for it */
+    /* Messages that the record has more than the store after the last full comparison. Not 0:
+     * something is wrong that none settles. */
+    int64_t excess;
+};
+
+struct user_stuck; /* mailhost/mailbox/stuck.h */
+
+enum user_state { USER_IDLE, USER_WAITING, USER_RUNNING };
+enum user_hint {
+    HINT_NONE,
+    HINT_EVENT,  /* of Dovecot */
+    HINT_MAIL,   /* the same: a message was delivered */
+    HINT_TOUCH,  /* of a person */
+    HINT_REMOVED /* the record has nothing of the user any more */
+};
+
+struct feed_user {
+    struct list link;  /* bucket */
+    struct list queue; /* WAITING */
+    enum user_state state;
+    struct list hinted; /* until somebody has looked at it */
+    enum user_hint hint;
+    struct feed_mailbox *mailboxes;
+    uint32_t mailboxes_n, mailboxes_capacity;
+    bool loaded;
+    bool again;      /* became dirty while RUNNING */
+    bool unassigned; /* no shard has it; said once */
+    bool apart;      /* kept out of the common listing: its own was slow, or not whole */
+    bool slow;       /* apart, and in no listing but its own */
+    bool lease_said;
+    struct uuid died_at; /* the mailbox its last session could not get over; zero: none */
+    /* The mailbox with messages whose size Dovecot cannot read, and pull_cursor.sizeless for it. */
+    struct uuid sizeless_at;
+    uint32_t sizeless;
+    bool sizeless_due; /* for its next session */
+    /* The record has messages without their sizes: when all mail is read again. 0: it has none. */
+    uint64_t unread_ms;
+    unsigned unread_n;          /* how often that was in vain */
+    uint64_t namespaces_hash;   /* of the last session's; 0 = no session yet */
+    bool subscriptions_changed; /* a listing saw it: the next visit reads them */
+    struct deletions_day day;   /* what it lost that was not held */
+    bool holding;               /* its losses are held until a visit has reported all of them */
+    uint64_t not_before_ms;
+    uint64_t hints_from_ms;    /* hints wait until then */
+    uint64_t pending_since_ms; /* of the oldest change not reported yet; 0: none */
+    unsigned failures;         /* in a row */
+    unsigned unknown;          /* visits in a row for which Dovecot had no such user */
+    /* After a failure. A person's touch and signs of recovery (sweep.h) end it earlier. */
+    uint64_t patient_until_ms;
+    unsigned left_over_n;      /* visits in a row that got no further with a mailbox */
+    struct user_stuck *stuck;  /* since Dovecot gave no answer; NULL: it does. Owned */
+    uint32_t seen;             /* the last sweep that named it */
+    uint32_t recorded;         /* the last round of former.h that found it in the record */
+    unsigned unnamed;          /* no sweep names it any more; so many visits have asked why */
+    uint64_t unnamed_until_ms; /* the next one waits */
+    uint32_t shard;            /* 0: not known yet */
+    uint64_t clean_ms;         /* all that it held then is reported (position.h); 0: never */
+    struct ask_lease lease;
+    bool leads;         /* the record follows this store, so the user is at home here */
+    bool expects_mail;  /* its next visit is a quick one */
+    unsigned misled;    /* such visits in a row that found nothing */
+    uint64_t raised_ms; /* when this store became the home, and skipped UIDs; 0: it did not */
+    struct copy_user copy;
+    char name[];
+};
+
+struct roster {
+    struct list buckets[ROSTER_BUCKETS];
+    uint32_t users_n, users_max;
+};
+
+void roster_init(struct roster *r, uint32_t users_max);
+void roster_deinit(struct roster *r);
+struct feed_user *roster_find(struct roster *r, const char *name);
+/* FULL, NO_MEMORY, or INVALID (doveadm cannot be asked for this name). */
+enum status roster_get(struct roster *r, const char *name, struct feed_user **out_u);
+/* Calls each for every user, in no order. */
+void roster_each(struct roster *r, void (*each)(void *arg, struct feed_user *u), void *arg);
+
+struct feed_mailbox *feed_user_find(struct feed_user *u, const struct uuid *guid);
+/* Finds the mailbox, or adds it. FULL, NO_MEMORY. */
+enum status feed_user_get(struct feed_user *u, const struct uuid *guid,
+                          struct feed_mailbox **out_m);
+void feed_user_unload(struct feed_user *u);
+uint64_t feed_name_hash(const char *name);
+/* Has the mailbox more new messages than new UIDs? Then old messages are back, with old MODSEQs. */
+bool roster_refilled(const struct feed_mailbox *m, const struct listing_row *row);
+/* Would a pull of this mailbox find a change? name: as reports have it. */
+bool roster_differs(const struct feed_mailbox *m, const struct listing_row *row,
+                    uint64_t name_hash);
+
+#endif

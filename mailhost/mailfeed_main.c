@@ -1,0 +1,166 @@
+/* mailfeed CONFIG: reads the command line and the file, runs the loop, ends with what the feed
+ * says. Exit codes: 0 done; 1 with --once, when something could not be reported; 64 usage; 78
+ * configuration. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/log_line.h"
+#include "base/program.h"
+#include "base/version.h"
+#include "mailhost/feed.h"
+#include "proto/net/notify.h"
+
+enum { EXIT_USAGE = 64, EXIT_CONFIG = 78 };
+
+static const struct program program = {
+    .name = "mailfeed",
+    .summary = "reports what a mail server holds to a Mailquorum cluster",
+    .synopsis = {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
+                 "mailfeed --helper CONFIG", "mailfeed --print-config"},
+    .text =
+        "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
+        "and reports them to the nodes of the cluster. After a restart it goes on where it "
+        "stopped. It changes no mail and no configuration of the mail server. Mail goes on when "
+        "mailfeed does not run.\n\nmailfeed is two processes. The feed talks to the network and "
+        "has no rights. The helper runs doveadm with the rights that doveadm needs, and opens no "
+        "connection. When root starts mailfeed, it starts the helper itself, and then becomes the "
+        "user that [feed] user names.",
+    .options = {{"--check-config", "check the configuration file, and end"},
+                {"--once", "look at all mailboxes once, report them, and end"},
+                {"--ask SOCKET", "use the helper that listens at this socket (systemd does this)"},
+                {"--helper", "be the helper of the feed at standard input"},
+                {"--print-config", "print every setting with its default"},
+                {"--debug", "write more log lines"},
+                {"--help", "print this text"}},
+    .exits = {{"0", "done"},
+              {"1", "with --once: not everything could be reported"},
+              {"64", "usage"},
+              {"78", "configuration"}},
+    .files = {{"/etc/mailquorum/mailfeed.conf", "the configuration"}},
+    .see_also = {"clusterctl(1)", "mailfeed.conf(5)", "mailquorumd(8)"},
+    .file_name = "mailfeed.conf",
+    .file_text =
+        "The file says to which nodes this host reports, and how mailfeed asks the mail server.",
+    .settings = feed_config_table,
+};
+
+static int usage(FILE *out)
+{
+    program_usage(&program, out);
+    return out == stdout ? 0 : EXIT_USAGE;
+}
+
+static int manual(bool of_file)
+{
+    struct program p = program;
+    p.settings_n = feed_config_table_n;
+    (of_file ? program_man_file : program_man)(&p, "Mailquorum " MAILQUORUM_VERSION, stdout);
+    return 0;
+}
+
+/* The helper starts before the feed opens any connection. */
+static int open_helper(const struct feed_config *config, const char *socket)
+{
+    int helper = socket != NULL ? helper_connect(socket) : helper_start(config);
+    if (helper < 0) {
+        fprintf(stderr, "mailfeed: no helper%s%s: %s\n", socket != NULL ? " at " : "",
+                socket != NULL ? socket : "", strerror(errno));
+    }
+    return helper;
+}
+
+static int run(const struct feed_config *config, struct tls_context *tls, bool once)
+{
+    struct feed *f = calloc(1, sizeof(*f));
+    struct error e = {0};
+    struct loop *loop = calloc(1, sizeof(*loop));
+    if (f == NULL || loop == NULL || loop_init(loop, &feed_loop_ops, f) != OK) {
+        return 1;
+    }
+    int code = EXIT_CONFIG;
+    if (feed_start(f, loop, config, tls, once, &e) != OK) {
+        fprintf(stderr, "mailfeed: %s\n", e.text);
+    } else {
+        notify_send("READY=1\nSTATUS=started");
+        loop_unref(loop);
+        uv_run(&loop->uv, UV_RUN_DEFAULT);
+        code = f->exit_code;
+        log_info("event=feed.stopped code=%d", code);
+    }
+    feed_deinit(f);
+    if (loop_deinit(loop)) { /* else a resolver still writes to it */
+        free(loop);
+    }
+    free(f);
+    return code;
+}
+
+int main(int argc, char **argv)
+{
+    static struct feed_config config;
+    struct tls_context *tls;
+    struct error e = {0};
+    bool check = false, once = false, helper = false;
+    const char *file = NULL, *socket = NULL;
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "--help") == 0) {
+            return usage(stdout);
+        } else if (strcmp(argv[i], "--print-config") == 0) {
+            settings_print(feed_config_table, feed_config_table_n, stdout);
+            return 0;
+        } else if (strcmp(argv[i], "--man") == 0 || strcmp(argv[i], "--man-config") == 0) {
+            return manual(strcmp(argv[i], "--man-config") == 0);
+        } else if (strcmp(argv[i], "--check-config") == 0) {
+            check = true;
+        } else if (strcmp(argv[i], "--once") == 0) {
+            once = true;
+        } else if (strcmp(argv[i], "--helper") == 0) {
+            helper = true;
+        } else if (strcmp(argv[i], "--ask") == 0 && i + 1 < argc) {
+            socket = argv[++i];
+        } else if (strcmp(argv[i], "--debug") == 0) {
+            log_line_set_level(LOG_LEVEL_DEBUG);
+        } else if (argv[i][0] == '-' || file != NULL) {
+            fprintf(stderr, "mailfeed: unexpected argument '%s'\n", argv[i]);
+            return usage(stderr);
+        } else {
+            file = argv[i];
+        }
+    }
+    if (file == NULL) {
+        return usage(stderr);
+    }
+    if (feed_config_load(file, &config, &e) != OK) {
+        fprintf(stderr, "mailfeed: %s\n", e.text);
+        return EXIT_CONFIG;
+    }
+    if (helper) {
+        helper_serve(STDIN_FILENO, &config);
+        return 0;
+    }
+    config.helper = check ? -1 : open_helper(&config, socket);
+    if (config.helper < 0 && !check) {
+        return 1;
+    }
+    if (feed_config_identify(&config, &tls, &e) != OK) {
+        fprintf(stderr, "mailfeed: %s\n", e.text);
+        return EXIT_CONFIG;
+    }
+    if (check) {
+        tls_context_free(tls);
+        printf("%s: ok\n", file);
+        return 0;
+    }
+    /* The key is read. Nothing from here on needs root. */
+    if (config.user[0] != '\0' && helper_give_up_rights(config.user, config.postfix, &e) != OK) {
+        fprintf(stderr, "mailfeed: %s\n", e.text);
+        tls_context_free(tls);
+        return EXIT_CONFIG;
+    }
+    signal(SIGPIPE, SIG_IGN);
+    return run(&config, tls, once);
+}

@@ -1,0 +1,28 @@
+/* The judgement of all rules about one observation: the findings, the most severe one, and the
+ * sentences of `status`. */
+#ifndef MQ_NODE_HEALTH_VERDICT_H
+#define MQ_NODE_HEALTH_VERDICT_H
+
+#include "node/health/finding.h"
+#include "node/health/survival.h"
+#include "proto/api.pb-c.h"
+
+struct verdict {
+    struct findings findings;
+    struct survival survival;
+    enum severity cluster_severity;        /* of the findings, without those about feeds */
+    char headline[FINDING_TEXT_SIZE + 64]; /* "SITE_DOWN for 6m12s: ..." of the worst finding */
+    char survives[FINDING_TEXT_SIZE]; /* "survives 1 site or any 2 nodes"; "" without a quorum */
+    const char *next, *avoid;         /* into findings; "" = nothing */
+    struct finding mail;
+    bool mail_told;     /* the summary reports `mail` as a finding */
+    char summary[1024]; /* the first line of `status` and of a page; cleaned */
+    enum severity summary_severity;
+};
+
+/* Judges the cluster. A verdict is large: allocate it. */
+void verdict_judge(const struct observation *o, struct verdict *out_v);
+/* Completes the verdict with the feeds, the mail and the summary. Marks the feeds in the view. */
+void verdict_judge_mail(Mq__StatusView *view, struct verdict *v);
+
+#endif

@@ -1,0 +1,108 @@
+/* Any bytes as the two directions of a run of dsync. Whatever the pieces, the same passes and the
+ * run ends in the same way. What passes to the copy is a stream that the parser understands.
+ *
+ *   input: u8 flags (1: held), u8 size of the pieces, then bytes of the home; ff: the other side
+ *   goes on. Both sides have greeted before. */
+#include "mailhost/copy/deletion_filter.h"
+
+#include <string.h>
+
+#include "base/must.h"
+
+#define FIELDS                                                                  \
+    "VERSION\tdsync\t3\t5\n"                                                    \
+    "Hhostname\tbackup_recv\tno_backup_overwrite\n"                             \
+    "Smailbox_guid\tlast_common_uid\tlast_messages_count\n"                     \
+    "Nname\texistence\tmailbox_guid\tuid_next\tlast_renamed_or_created"         \
+    "\tsubscribed\tlast_subscription_change\n"                                  \
+    "Dhierarchy_sep\tescape_char\tmailboxes\tdirs\tunsubscribes\n"              \
+    "Bmailbox_guid\tuid_next\tmessages_count\n"                                 \
+    "Atype\tkey\tstream\nCtype\tuid\tguid\nRguid\tuid\nMguid\tuid\tstream\n.\n" \
+    "Hx\t\t\n"
+
+#define SWITCH 0xff
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static enum status take(struct deletion_filter *b, bool from_home, const uint8_t *data, size_t size,
+                        struct buffer *to_copy, struct buffer *to_home)
+{
+    if (!from_home) {
+        return deletion_filter_from_copy(b, data, size, to_home);
+    }
+    enum status status = deletion_filter_from_home(b, data, size, to_copy);
+    while (status == STATUS_BUSY) {
+        static const struct bytes guid = {(const uint8_t *)"g\t\n", 3};
+        must(b->held);
+        for (uint32_t uid = 1; uid < 20; uid += 3) {
+            must(deletion_filter_fill(b, uid, guid) == OK);
+        }
+        status = deletion_filter_filled(b, to_copy);
+    }
+    return status;
+}
+
+static enum deletion_filter_end run(const uint8_t *data, size_t size, size_t piece, bool held,
+                                    struct buffer *to_copy)
+{
+    /* Two GUIDs: 1111... and 2222... */
+    struct deletion_filter_mailbox known[] = {{.home_messages = 30, .home_uidnext = 31},
+                                              {.home_messages = 5, .home_uidnext = 9}};
+    memset(known[0].guid.bytes, 0x11, sizeof(known[0].guid.bytes));
+    memset(known[1].guid.bytes, 0x22, sizeof(known[1].guid.bytes));
+    struct buffer to_home = {0};
+    struct deletion_filter b;
+    deletion_filter_init(&b, known, 2, held);
+    bool from_home = true;
+    must(take(&b, true, (const uint8_t *)FIELDS, strlen(FIELDS), to_copy, &to_home) == OK);
+    must(take(&b, false, (const uint8_t *)FIELDS, strlen(FIELDS), to_copy, &to_home) == OK);
+    enum status status = OK;
+    for (size_t at = 0, n; at < size && status == OK; at += n) {
+        const uint8_t *end = memchr(data + at, SWITCH, size - at);
+        n = end == NULL ? size - at : (size_t)(end - data) - at;
+        if (n == 0) {
+            from_home = !from_home;
+            n = 1;
+            continue;
+        }
+        n = n < piece ? n : piece;
+        status = take(&b, from_home, data + at, n, to_copy, &to_home);
+    }
+    enum deletion_filter_end how = b.end;
+    must((status == OK) == (how == DELETION_FILTER_RUNS));
+    must((how == DELETION_FILTER_RUNS) == (b.why[0] == '\0'));
+    must(strlen(deletion_filter_goodbye(&b, true)) + strlen(deletion_filter_goodbye(&b, false)) <=
+         4);
+    deletion_filter_deinit(&b);
+    buffer_deinit(&to_home);
+    return how;
+}
+
+static void read_again(const struct buffer *passed)
+{
+    struct dsync_stream s;
+    struct dsync_item item;
+    enum status status = OK;
+    dsync_stream_init(&s);
+    for (size_t at = 0, used; at < passed->size && status == OK; at += used) {
+        status = dsync_stream_take(&s, passed->data + at, passed->size - at, &used, &item);
+        must(used > 0 || status != OK);
+    }
+    must(status == OK);
+    dsync_stream_deinit(&s);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buffer whole = {0}, parts = {0};
+    if (size < 2) {
+        return 0;
+    }
+    enum deletion_filter_end end = run(data + 2, size - 2, size, data[0] & 1, &whole);
+    must(run(data + 2, size - 2, (size_t)data[1] + 1, data[0] & 1, &parts) == end);
+    must(whole.size == parts.size && memcmp(whole.data, parts.data, whole.size) == 0);
+    read_again(&whole);
+    buffer_deinit(&whole);
+    buffer_deinit(&parts);
+    return 0;
+}

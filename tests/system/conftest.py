@@ -1,0 +1,215 @@
+"""The frame of all system tests. docs/testing.md says how to run them, and how to add one.
+
+Tests run side by side, each in one of several worker processes. Under root every worker has a
+network namespace of its own, with nothing but a loopback device. So a port that is free stays
+free, and a test can reach no other test and no other machine. Only tests with the mark `container`
+use the network of the machine. A fixture that must download something does so inside
+`with machine_network():`.
+
+The namespace also tells which processes a worker has started, even if they became daemons. After
+each test, the worker kills those that the test has left. Processes that a fixture of a wider scope
+had started before the test stay until the end of the run.
+
+Without root there is no namespace. Tests then draw their ports at random, and rarely collide.
+"""
+
+import contextlib
+import ctypes
+import os
+import re
+import signal
+import subprocess
+import time
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from xdist.scheduler import LoadScheduling
+
+TOP = Path(__file__).resolve().parents[2]
+LOGS = TOP / "build/test-logs"
+CLONE_NEWNET = 0x40000000
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+pytest_plugins = ["programs", "lib.fixtures"]
+
+
+# ---- which tests run, in which order, and for how long -------------------------------------------
+
+def pytest_addoption(parser):
+    parser.addoption("--full", action="store_true", help="the large sizes, and the benchmarks")
+
+
+def pytest_configure(config):
+    # The workers inherit these variables.
+    os.environ.setdefault("MQ_SEED", str(int(time.time())))
+    os.environ.setdefault("MQ_PATIENCE", "1" if config.getoption("full") else "3")
+    os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
+    os.environ["LC_ALL"] = "C"
+    LOGS.mkdir(parents=True, exist_ok=True)
+
+
+def usual_seconds(item):
+    def of_size(small=60, full=None):
+        return full if full and item.config.getoption("full") else small
+
+    mark = item.get_closest_marker("seconds")
+    return of_size(*mark.args, **mark.kwargs) if mark else of_size()
+
+
+def is_left_out(item, named_files):
+    if item.config.getoption("full"):
+        return False
+    if item.get_closest_marker("full_only"):
+        return True
+    return bool(item.get_closest_marker("container")) and item.path not in named_files
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    start = config.invocation_params.dir
+    named_files = {(start / argument.split("::")[0]).resolve() for argument in config.args}
+    items[:] = [item for item in items if not is_left_out(item, named_files)]
+    for item in items:
+        # The limit only ends a test that hangs. A busy machine makes a good test much slower.
+        item.add_marker(pytest.mark.timeout(min(3600, 300 + 4 * usual_seconds(item))))
+        if item.get_closest_marker("root") and os.geteuid() != 0:
+            item.add_marker(pytest.mark.skip(reason="needs root"))
+
+    # The longest tests start first. Each worker begins with two neighbours of this list, so the
+    # longest test is paired with the shortest of the first ones.
+    items.sort(key=usual_seconds, reverse=True)
+    workers = getattr(config, "workerinput", {}).get("workercount", 0)
+    if len(items) >= 2 * workers:
+        pairs = [(items[i], items[2 * workers - 1 - i]) for i in range(workers)]
+        items[:2 * workers] = [item for pair in pairs for item in pair]
+
+
+class OneByOne(LoadScheduling):
+    """xdist hands out tests in batches, which suits short tests. A worker needs only two."""
+
+    def _send_tests(self, node, num):
+        super()._send_tests(node, min(num, 2 - len(self.node2pending[node])))
+
+
+def pytest_xdist_make_scheduler(config, log):
+    return OneByOne(config, log)
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_xdist_newgateway():
+    # With -v, xdist has just asked the worker for its version. If that request is still running,
+    # execnet 1.9 starts the tests in a second thread. A time limit there ends the whole worker.
+    time.sleep(0.3)
+
+
+def pytest_runtest_logreport(report):
+    if report.failed:
+        name = re.sub(r"\W+", "-", f"{report.nodeid} {report.when}")
+        parts = [f"MQ_SEED={os.environ['MQ_SEED']}", report.longreprtext]
+        parts += [f"---- {title} ----\n{text}" for title, text in report.sections]
+        (LOGS / f"{name}.log").write_text("\n".join(parts), errors="replace")
+
+
+def pytest_terminal_summary(terminalreporter, exitstatus):
+    if exitstatus == pytest.ExitCode.TESTS_FAILED:
+        terminalreporter.line(f"MQ_SEED={os.environ['MQ_SEED']} repeats the choices of this run.")
+
+
+# ---- what a test gets ----------------------------------------------------------------------------
+
+@pytest.fixture(scope="session")
+def full(pytestconfig):
+    """True for the large size. Only the large size may judge times."""
+    return pytestconfig.getoption("full")
+
+
+@pytest.fixture(scope="session")
+def seed():
+    """The seed for versions, formats and random operations. It never chooses which tests run."""
+    return int(os.environ["MQ_SEED"])
+
+
+@pytest.fixture(scope="session")
+def build(full):
+    """The build directories. At the small size the gcc build stands in for the release build."""
+    def directory(variable, preset):
+        return Path(os.environ.get(variable, TOP / "build" / preset)).resolve()
+
+    gcc = directory("MQ_BUILD_GCC", "gcc")
+    return SimpleNamespace(gcc=gcc, asan=directory("MQ_BUILD_ASAN", "asan"),
+                           release=directory("MQ_BUILD", "release" if full else gcc))
+
+
+# ---- tests do not meet each other ----------------------------------------------------------------
+
+def namespace_of(process):
+    with contextlib.suppress(OSError):  # the process has ended
+        return os.stat(f"/proc/{process}/ns/net").st_ino
+
+
+class Network:
+    """The network namespace of this worker. Only the calling thread and its children enter it."""
+
+    def __init__(self):
+        self.machine = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+        self.own = None
+        if LIBC.unshare(CLONE_NEWNET) == 0:
+            self.own = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+            subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+            # As systemd does. With the kernel's 10, a Postfix that logs to a file can deadlock.
+            Path("/proc/sys/net/unix/max_dgram_qlen").write_text("512")
+
+    def enter(self, namespace):
+        if self.own is not None and LIBC.setns(namespace, CLONE_NEWNET) != 0:
+            raise OSError(ctypes.get_errno(), "setns failed")
+
+    @contextlib.contextmanager
+    def of_machine(self):
+        before = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+        self.enter(self.machine)
+        try:
+            yield
+        finally:
+            self.enter(before)
+            os.close(before)
+
+    def processes(self):
+        if self.own is None:
+            return set()
+        own = os.fstat(self.own).st_ino
+        pids = {int(name) for name in os.listdir("/proc") if name.isdigit()}
+        return {pid for pid in pids if namespace_of(pid) == own} - {os.getpid()}
+
+    def kill_processes(self, but=frozenset()):
+        for _ in range(100):  # a process can fork between the listing and the signal
+            left = self.processes() - but
+            if not left:
+                return
+            for pid in left:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
+            time.sleep(0.1)
+        pytest.fail(f"the processes {sorted(left)} do not end")
+
+
+@pytest.fixture(scope="session", autouse=True)
+def network():
+    network = Network()
+    yield network
+    network.kill_processes()
+
+
+@pytest.fixture(scope="session")
+def machine_network(network):
+    """Inside `with machine_network():`, new processes can reach the package mirror."""
+    return network.of_machine
+
+
+@pytest.fixture(autouse=True)
+def isolated(request, network):
+    before = network.processes()
+    is_container = request.node.get_closest_marker("container")
+    with network.of_machine() if is_container else contextlib.nullcontext():
+        yield
+    network.kill_processes(but=before)

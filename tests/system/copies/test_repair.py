@@ -1,0 +1,166 @@
+"""`copy restore`, `copy repair` and `copy seed` make home and copy equal, and lose nothing."""
+import pytest
+
+from lib import repairs
+from lib.dovecot import with_attributes
+from lib.lab import run as run_program
+from lib.repairs import crash_feed_at_work, listing, mail_keeps_coming
+from lib.wait import eventually
+
+ANNA = "anna@beijing.test"
+FOLDER_WITH_A_GUID = "????????*"  # the work folder in which a lost mailbox is filled
+pytestmark = pytest.mark.parametrize("run", repairs.RUNS)
+
+
+@pytest.fixture
+def anna(sites, ledger, seed, run):
+    sites.choose_stores(run, seed)
+    return ledger.client(ANNA)
+
+
+def start_with_mail_at_both_sites(sites, anna, full, inbox=30):
+    """Work and Work/2026 have 30 more messages."""
+    home = sites.beijing.dovecot
+    repairs.start(sites, ANNA, full, dovecot=with_attributes)
+    anna.gets_mail_by_lmtp(at=sites.beijing, count=inbox - 1)
+    home.adm(f"mailbox create -s -u {ANNA} Work Work/2026 Empty")
+    home.adm(rf"flags add -u {ANNA} '\Seen Urgent' mailbox INBOX uid 3:9")
+    home.adm(f"copy -u {ANNA} Work mailbox INBOX uid 1:20")
+    home.adm(f"copy -u {ANNA} Work/2026 mailbox INBOX uid 20:29")
+    home.set_attributes(ANNA)
+    anna.gets_mail_by_lmtp(at=sites.beijing)  # its run also takes the attributes along
+    sites.wait_until_equal(ANNA)
+    eventually(sites.cluster.says_all_mail_is_twice)
+
+
+def lose_disk(site):
+    site.dovecot.replace_home(ANNA, site.dovecot.make_directory(site.dovecot.dir / "new-disk"))
+
+
+def assert_all_is_well(sites, ledger):
+    repairs.assert_a_clean_end(sites, ANNA)
+    assert ledger.lost(sites.beijing) == ledger.lost(sites.shanghai) == []
+    eventually(sites.cluster.says_all_mail_is_twice)
+
+
+@pytest.mark.seconds(50, full=70)
+def test_restore_refills_a_new_disk_although_the_feed_is_killed(sites, beijing, shanghai, cluster,
+                                                                ledger, anna, full):
+    def uidvalidities():
+        return [home.number(ANNA, "uidvalidity", name) for name in ("INBOX", "Work", "Empty")]
+
+    home = beijing.dovecot
+    start_with_mail_at_both_sites(sites, anna, full, inbox=100)
+    old_mail = listing(beijing, ANNA, "mailbox uid guid date.received")
+    old_uidvalidities, old_attributes = uidvalidities(), home.attributes(ANNA)
+    eventually(lambda: shanghai.dovecot.attributes(ANNA), equals=old_attributes)
+
+    # The disk of the home dies, and Anna works with the new one.
+    beijing.feed.crash()
+    lose_disk(beijing)
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=100)
+    home.adm(f"mailbox create -u {ANNA} Work Work/New")
+    home.adm(rf"flags add -u {ANNA} '\Flagged Later' mailbox INBOX uid 1:4")
+    home.adm(f"move -u {ANNA} Work mailbox INBOX uid 5:6")
+    home.adm(f"move -u {ANNA} Work/New mailbox INBOX uid 7")
+    anna.deletes([letters[7]], at=beijing)
+    new_mail = listing(beijing, ANNA, "mailbox guid")
+    beijing.feed.start()
+    eventually(lambda: "copy restore" in cluster.screen("status"))
+    eventually(lambda: cluster.ask(f"copy restore {ANNA} --plan")["messages"], equals=130)
+
+    with mail_keeps_coming(anna, at=beijing):
+        cluster.change(f"copy restore {ANNA}", confirm=ANNA)
+        for folder in [FOLDER_WITH_A_GUID, "scripts"] + (2 if full else 0) * [FOLDER_WITH_A_GUID]:
+            crash_feed_at_work(beijing, ANNA, folder, 0.3)
+        eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+
+    assert_all_is_well(sites, ledger)
+    assert old_mail - listing(beijing, ANNA, "mailbox uid guid date.received") == set()
+    assert new_mail - listing(beijing, ANNA, "mailbox guid") == set()
+    assert uidvalidities() == old_uidvalidities
+    assert home.attributes(ANNA) == old_attributes
+    assert len(home.fetch(ANNA, "uid", "mailbox INBOX keyword Urgent seen")) == 7
+    assert len(home.fetch(ANNA, "uid", "mailbox INBOX keyword Later flagged")) == 4
+
+
+@pytest.mark.seconds(30)
+def test_restore_brings_held_deletions_back(sites, beijing, cluster, ledger, anna, full):
+    start_with_mail_at_both_sites(sites, anna, full, inbox=130)
+    old_mail = listing(beijing, ANNA, "mailbox guid")
+
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 10:120")
+    eventually(lambda: cluster.ask(f"home show {ANNA}")["messages_held"] > 0)
+    [(guid,)] = set(beijing.dovecot.fetch(ANNA, "mailbox-guid", "mailbox Work/2026"))
+    beijing.dovecot.adm(f"mailbox delete -u {ANNA} Work/2026")
+    # An earlier try can leave a work folder that has another GUID than its name says.
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} {repairs.WORK_FOLDER}{guid}")
+    cluster.change(f"copy restore {ANNA}", confirm=ANNA)
+    eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+    cluster.change(f"held release {ANNA}", confirm=ANNA)
+
+    assert_all_is_well(sites, ledger)
+    assert old_mail - listing(beijing, ANNA, "mailbox guid") == set()
+
+
+@pytest.mark.seconds(40)
+def test_repair_keeps_the_mail_of_a_used_copy(sites, beijing, shanghai, cluster, ledger, anna,
+                                              full):
+    def plan():
+        return cluster.ask(f"copy repair {ANNA} --plan")
+
+    start_with_mail_at_both_sites(sites, anna, full)
+    old_mail = listing(beijing, ANNA, "mailbox uid guid")
+
+    # The copy gets mail of its own, and loses a message and a folder.
+    anna.gets_mail_by_lmtp(at=shanghai, count=3)
+    at_the_copy = listing(shanghai, ANNA, "mailbox guid")
+    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox Work uid 4")
+    shanghai.dovecot.adm(f"mailbox delete -u {ANNA} Work/2026")
+    eventually(lambda: plan()["messages"] >= 3 and plan()["messages_missing"] >= 11)
+    cluster.change(f"copy repair {ANNA}", confirm=ANNA)
+    crash_feed_at_work(shanghai, ANNA, "aside", 0.1)
+    repairs.assert_a_clean_end(sites, ANNA)
+    assert old_mail - listing(beijing, ANNA, "mailbox uid guid") == set()
+    assert at_the_copy - listing(beijing, ANNA, "mailbox guid") == set()
+
+    # The copy gets a new disk, and makes an INBOX of its own for two stray messages.
+    shanghai.feed.crash()
+    lose_disk(shanghai)
+    anna.gets_mail_by_lmtp(at=shanghai, count=2)
+    at_the_copy = listing(shanghai, ANNA, "mailbox guid")
+    shanghai.feed.start()
+    eventually(lambda: plan()["messages"], equals=2)
+    cluster.change(f"copy repair {ANNA}", confirm=ANNA)
+    assert_all_is_well(sites, ledger)
+    assert at_the_copy - listing(beijing, ANNA, "mailbox guid") == set()
+
+
+@pytest.mark.seconds(25)
+def test_seed_completes_an_old_image_and_changes_nothing_at_home(sites, beijing, shanghai, cluster,
+                                                                 ledger, lab, anna, full):
+    home, copy = beijing.dovecot, shanghai.dovecot
+    copy.version, copy.format = home.version, home.format  # an image has the files of the home
+    start_with_mail_at_both_sites(sites, anna, full)
+
+    # The record never learns of the messages that the home deletes here.
+    beijing.feed.crash()
+    shanghai.feed.crash()
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=10)
+    eventually(lambda: run_program("cp", "-aT", home.home(ANNA), lab.dir / "image"))
+    copy.replace_home(ANNA, lab.dir / "image")
+    anna.deletes([letters[2], *letters[8:]], at=beijing)
+    anna.gets_mail_by_lmtp(at=beijing, count=5)
+    copy.adm(f"expunge -u {ANNA} mailbox Work uid 2")
+    at_home = listing(beijing, ANNA, "mailbox uid guid")
+
+    shanghai.feed.start()
+    eventually(lambda: cluster.ask("copy seed shanghai --plan")["messages"], equals=10)
+    cluster.change("copy seed shanghai", confirm="shanghai")
+    beijing.feed.start()
+
+    assert_all_is_well(sites, ledger)
+    assert listing(beijing, ANNA, "mailbox uid guid") == at_home
+    assert ledger.undeleted(shanghai) == []
+    assert any(f"user={ANNA}" in line for line in shanghai.feed.events("gate.discards"))

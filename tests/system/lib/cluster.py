@@ -1,0 +1,151 @@
+"""Real mailquorumd nodes on loopback, and clusterctl as their administrator.
+
+This file knows how clusterctl is called and how it frames its answers. Tests read its JSON, and
+read a screen only where the screen is what they test.
+"""
+import json
+import shlex
+
+from lib.lab import Process, run
+from lib.wait import eventually
+
+FIVE_NODES = {"bj1": "beijing", "bj2": "beijing", "sh1": "shanghai", "sh2": "shanghai",
+              "wit1": "witness"}
+THREE_NODES = {"bj1": "beijing", "sh1": "shanghai", "wit1": "witness"}
+SHARDS = """
+[shard mail-beijing]
+preference = beijing shanghai
+shared_dict = yes
+[shard mail-shanghai]
+preference = shanghai beijing
+[directory]
+preference = beijing shanghai
+"""
+# Tests share two busy processors. Fewer heartbeats cost less, and cause fewer elections.
+SETTINGS = {"raft.heartbeat": "150ms", "raft.election_timeout": "1s"}
+EXIT_YELLOW, EXIT_RED = 10, 11
+
+
+def ini(settings):
+    """Turns {"section.key": value} into the text of a configuration file."""
+    return "".join("[{}]\n{} = {}\n".format(*name.split("."), value)
+                   for name, value in settings.items())
+
+
+class Node(Process):
+    def __init__(self, cluster, name, site):
+        super().__init__(cluster.lab, name)
+        self.site, self.dir, self.port = site, cluster.dir / name, cluster.lab.port()
+
+    def start(self):
+        self.spawn(self.lab.build / "bin/mailquorumd", "--config", self.dir / "mailquorumd.conf")
+
+
+class Cluster:
+    def __init__(self, lab):
+        self.lab, self.dir = lab, lab.dir / "cluster"
+        self.nodes = {}
+
+    def start(self, nodes=FIVE_NODES, settings=None):
+        self.create(nodes, settings)
+        self.start_nodes()
+
+    def create(self, nodes=FIVE_NODES, settings=None, link=None, more=""):
+        """Writes the files. The topology ends with the text `more`.
+
+        With a link, the nodes of different sites dial each other by it.
+        """
+        self.nodes = {name: Node(self, name, site) for name, site in nodes.items()}
+        topology = self.lab.dir / "topology.ini"
+        topology.write_text("[cluster]\nname = mail-test\n" + "".join(
+            f"[node {node.name}]\nsite = {node.site}\naddress = 127.0.0.1:{node.port}\n"
+            f"role = {'witness' if node.site == 'witness' else 'data'}\n"
+            f"socket = {node.dir}/sock\n" for node in self.nodes.values()) + SHARDS + more)
+        run(self.lab.build / "bin/clusterctl", "init", "--from", topology, "--out", self.dir)
+        for node in self.nodes.values():
+            with (node.dir / "mailquorumd.conf").open("a") as config:
+                config.write(ini({**SETTINGS, **(settings or {})}))
+            if link:
+                self._dial_by(link, node)
+
+    def _dial_by(self, link, node):
+        # All ports have five digits, so the strings in the protobuf file keep their lengths.
+        file = node.dir / "bootstrap.pb"
+        for other in self.nodes.values():
+            if other.site != node.site:
+                port = link.route(node.name, other.name, other.port)
+                file.write_bytes(file.read_bytes().replace(b"127.0.0.1:%d" % other.port,
+                                                           b"127.0.0.1:%d" % port))
+
+    def start_nodes(self):
+        for node in self.nodes.values():
+            node.start()
+        self.wait_until_whole()
+
+    def nodes_at(self, site):
+        return [node for node in self.nodes.values() if node.site == site]
+
+    def wait_until_whole(self):
+        """Waits until each shard is led from its preferred site, and all its voters follow."""
+        def is_whole(shard):
+            return (shard["leader"] and shard["site"] == shard["preference"][0]
+                    and shard["voters_up"] == shard["voters"]
+                    and all(each.get("state") in (None, "ok") for each in shard["replicas"]))
+        eventually(lambda: [shard for shard in self.ask("shards")["shards"] if not is_whole(shard)],
+                   equals=[])
+
+    # ---- clusterctl: `line` is what an operator types after the name of the program
+
+    def ctl(self, line, code=0):
+        """Returns the finished program. Its exit code must be `code`; None accepts each one."""
+        __tracebackhide__ = True
+        return run(self.lab.build / "bin/clusterctl", "--config",
+                   self.dir / "operator/clusterctl.conf", *shlex.split(line), code=code)
+
+    def screen(self, line, code=None):
+        """Returns what the operator reads, as one line with single blanks."""
+        done = self.ctl(line, code)
+        return " ".join((done.stdout + done.stderr).split())
+
+    def answer(self, line):
+        """Returns the whole JSON answer. It may report a problem, but the command must work."""
+        done = self.ctl(f"-o json {line}", code=None)
+        assert done.returncode in (0, EXIT_YELLOW, EXIT_RED), f"{line}: {done.stdout}{done.stderr}"
+        return json.loads(done.stdout)
+
+    def ask(self, line):
+        return self.answer(line)["data"]
+
+    def change(self, line, confirm):
+        """Applies a change. It tries again, because an election or a new feed can delay it."""
+        __tracebackhide__ = True
+        eventually(lambda: self.ctl(f"{line} --confirm {confirm} --reason test"))
+
+    def apply_plan(self, line):
+        """Asks for the plan of a change, and applies exactly this plan."""
+        plan = self.ask(f"{line} --plan")
+        return self.ctl(f"{line} --apply {plan['hash']} --reason test")
+
+    # ---- what the product reports
+
+    def severity(self):
+        return self.answer("status")["severity"]
+
+    def findings(self):
+        """Returns the messages of `status` by their ids."""
+        return {message["id"]: message for message in self.answer("status")["messages"]}
+
+    def says_all_mail_is_twice(self):
+        status = self.answer("status")
+        return (status["severity"] in ("ok", "blue")
+                and status["summary"].startswith("all recorded mail exists at two sites"))
+
+    def copy_status(self, store):
+        rows = [row for row in self.ask("copy status")["stores"] if row["store"] == store]
+        assert rows, f"copy status has no row for {store}."
+        return rows[0]
+
+    def home_of(self, user):
+        """Returns the store that is the user's home, or None during a move."""
+        home = self.ask(f"home show {user}")
+        return None if home["next"] else home["home"]

@@ -1,0 +1,284 @@
+"""A private Dovecot 2.3 or 2.4 with IMAP, POP3 and LMTP. It uses no file of the system's Dovecot.
+
+A test may change `version`, `format` and `config` before the start. Under root the mail belongs
+to the user nobody; otherwise it belongs to the caller.
+"""
+import functools
+import grp
+import os
+import pwd
+import shlex
+import shutil
+import smtplib
+import time
+from pathlib import Path
+
+from lib import debian13
+from lib.lab import Process, run
+from lib.wait import TIMEOUT_SECONDS, eventually
+
+FORMATS = ("maildir", "sdbox", "mdbox")
+PASSWORD = "secret"
+IS_ROOT = os.getuid() == 0
+OWNER = pwd.getpwnam("nobody") if IS_ROOT else pwd.getpwuid(os.getuid())
+
+
+@functools.cache
+def versions():
+    """Returns the versions that can run here. The first one is that of this machine."""
+    own = run("/usr/sbin/dovecot", "--version").stdout[:3]
+    return ("2.3", "2.4") if own == "2.3" and IS_ROOT else (own,)
+
+
+class Dovecot(Process):
+    def __init__(self, lab, name):
+        super().__init__(lab, f"dovecot-{name}")
+        self.version, self.format = lab.random.choice(versions()), lab.random.choice(FORMATS)
+        self.config = []  # texts for dovecot.conf, or functions that make one for this Dovecot
+        self.imap_port, self.pop3_port, self.lmtp_port = lab.port(), lab.port(), lab.port()
+        self.dir = lab.dir / name
+        self.config_file, self.users_file = self.dir / "dovecot.conf", self.dir / "users"
+        self.homes = self.dir / "home"
+        self.users = []
+        self._userdb_fields = {}
+        self._passwd_time = 0
+        self.make_directory(self.homes)
+
+    def start(self, *new_users):
+        self.users += new_users
+        self._write_users()
+        texts = [part(self) if callable(part) else part for part in (_base, *self.config)]
+        self.config_file.write_text("\n".join(texts) + "\n")
+        print(f"{self.name} starts: {self.version}, {self.format}")
+        # After a kill, the old pid may belong to another process, and Dovecot would not start.
+        (self.dir / "run/master.pid").unlink(missing_ok=True)
+        self.spawn(self.program("dovecot"), "-F", "-c", self.config_file)
+        self.wait_for_port(self.imap_port)
+
+    def program(self, name):
+        if self.version != versions()[0]:
+            with self.lab.machine_network():
+                return debian13.dovecot_programs() / name
+        return Path("/usr/sbin" if name == "dovecot" else "/usr/bin") / name
+
+    def add_user(self, user):
+        self.users.append(user)
+        self._write_users()
+        eventually(lambda: self.adm(f"user {user}"))  # Dovecot looks at the file once a second
+
+    def set_userdb_fields(self, user, fields):
+        """Gives one user settings of their own, such as "userdb_mail=...". It acts in a second."""
+        self._userdb_fields[user] = fields
+        self._write_users()
+
+    def _write_users(self):
+        self.users_file.write_text("".join(f"{user}\n" for user in self.users))
+        new = self.dir / "passwd.new"
+        new.write_text("".join(f"{user}:{{PLAIN}}{PASSWORD}:{OWNER.pw_uid}:{OWNER.pw_gid}::"
+                               f"{self.home(user)}::{self._userdb_fields.get(user, '')}\n"
+                               for user in self.users))
+        # Dovecot compares the time of the file in whole seconds, so each change needs a new one.
+        self._passwd_time = max(self._passwd_time + 1, int(time.time()))
+        os.utime(new, (self._passwd_time, self._passwd_time))
+        new.rename(self.dir / "passwd")
+
+    # ---- through Dovecot
+
+    def adm(self, line, input="", code=0):
+        """Runs doveadm with the words of `line`, and returns its output."""
+        __tracebackhide__ = True
+        return run(self.program("doveadm"), "-c", self.config_file, *shlex.split(line),
+                   input=input, code=code).stdout
+
+    def table(self, line, code=0):
+        """Returns the rows that a doveadm command prints, as tuples."""
+        rows = self.adm(f"-f tab {line}", code=code).splitlines()[1:]
+        return [tuple(row.split("\t")) for row in rows]
+
+    def fetch(self, user, fields, query="all"):
+        """Returns a sorted list with a tuple for each message: fetch(ANNA, "mailbox uid")."""
+        return sorted(self.table(f"fetch -u {user} '{fields}' {query}"))
+
+    def number(self, user, field, mailbox="INBOX"):
+        """Returns messages, uidnext, uidvalidity or highestmodseq of a mailbox."""
+        return int(self.table(f"mailbox status -u {user} {field} '{mailbox}'")[0][1])
+
+    def deliver(self, user, count=1):
+        """Delivers messages by LMTP. The ledger does not learn of them."""
+        with smtplib.LMTP("127.0.0.1", self.lmtp_port, "client.test",
+                          timeout=TIMEOUT_SECONDS) as lmtp:
+            for n in range(count):
+                body = "x" * self.lab.random.randrange(1, 2000)
+                lmtp.sendmail("li@example.org", user, f"Subject: message {n}\n\n{body}\n")
+
+    def contents(self, user):
+        """Returns all that a client can notice of the user's mail, as a sorted list."""
+        messages = [("message", *row[:-1], *sorted(set(row[-1].split()) - {r"\Recent"})) for row in
+                    self.fetch(user, "mailbox uid guid date.received size.physical flags")]
+        # After a kill, Dovecot may say that a folder without mail of its own does not exist.
+        folders = self.table(f"mailbox status -u {user} 'guid uidvalidity uidnext messages' *",
+                             code=None)
+        subscribed = self.adm(f"mailbox list -s -u {user}").splitlines()
+        return sorted(messages + [("folder", *row) for row in folders]
+                      + [("subscribed", name) for name in subscribed])
+
+    def set_attributes(self, user):
+        """Gives the user a new Sieve script, METADATA and an ACL. It needs with_attributes."""
+        n = self.lab.random.randrange(10**6)
+        self.adm(f"sieve put -u {user} -a filter", input=f"keep; # {n}\n")
+        self.adm(f"mailbox metadata set -u {user} INBOX /private/comment 'note {n}'")
+        self.adm(f"acl set -u {user} INBOX user=friend{n} lookup read")
+
+    def attributes(self, user):
+        return [self.adm(f"sieve list -u {user}"), self.adm(f"sieve get -u {user} filter"),
+                self.adm(f"mailbox metadata get -u {user} INBOX /private/comment"),
+                *sorted(self.table(f"acl get -u {user} INBOX"))]
+
+    # ---- behind Dovecot's back
+
+    def home(self, user):
+        return self.homes / user
+
+    def make_directory(self, path):
+        """Makes a directory in which Dovecot may store mail."""
+        path.mkdir(parents=True, exist_ok=True)
+        os.chown(path, OWNER.pw_uid, OWNER.pw_gid)
+        return path
+
+    def write_file(self, user, directory, text):
+        """Puts a message into a directory of the Maildir: "" is the INBOX, ".Work" a folder."""
+        path = self.make_directory(self.home(user))
+        for part in Path("Maildir", directory).parts:
+            path = self.make_directory(path / part)
+        tmp, new, _ = (self.make_directory(path / name) for name in ("tmp", "new", "cur"))
+        file = tmp / "{}.M{:09}.test".format(*divmod(time.time_ns(), 10**9))
+        file.write_bytes(text)
+        os.chown(file, OWNER.pw_uid, OWNER.pw_gid)
+        file.rename(new / file.name)
+
+    def message_files(self, user):
+        """Returns the messages of a Maildir, the oldest first."""
+        files = [*self.home(user).rglob("cur/*"), *self.home(user).rglob("new/*")]
+        return sorted(files, key=lambda file: file.name)
+
+    def replace_home(self, user, source):
+        """Moves `source` to the place of the home, which Dovecot may make again at any moment."""
+        def replace():
+            shutil.rmtree(self.home(user), ignore_errors=True)
+            return source.rename(self.home(user))
+        eventually(replace)
+
+
+# ---- parts of dovecot.conf, for Dovecot.config
+
+def _base(dovecot):
+    internal, login = ("dovecot", "dovenull") if IS_ROOT else (OWNER.pw_name, OWNER.pw_name)
+    chroot = "" if IS_ROOT else "chroot ="
+    passwd = dovecot.dir / "passwd"
+    of_version = {"2.3": f"""
+disable_plaintext_auth = no
+mail_location = {dovecot.format}:~/Maildir
+passdb {{
+  driver = passwd-file
+  args = {passwd}
+}}
+userdb {{
+  driver = passwd-file
+  args = {passwd}
+}}""", "2.4": f"""
+dovecot_config_version = 2.4.0
+dovecot_storage_version = 2.4.0
+auth_allow_cleartext = yes
+mail_driver = {dovecot.format}
+mail_path = ~/Maildir
+passdb passwd-file {{
+  passwd_file_path = {passwd}
+}}
+userdb passwd-file {{
+  passwd_file_path = {passwd}
+}}"""}
+    return of_version[dovecot.version] + f"""
+protocols = imap pop3 lmtp
+base_dir = {dovecot.dir}/run
+state_dir = {dovecot.dir}/state
+log_path = {dovecot.log_file}
+listen = 127.0.0.1
+ssl = no
+default_internal_user = {internal}
+default_internal_group = {grp.getgrgid(pwd.getpwnam(internal).pw_gid).gr_name}
+default_login_user = {login}
+first_valid_uid = 1
+first_valid_gid = 1
+mailbox_list_index = yes
+namespace inbox {{
+  inbox = yes
+  separator = /
+}}
+service anvil {{
+  {chroot}
+}}
+service lmtp {{
+  inet_listener lmtp {{
+    port = {dovecot.lmtp_port}
+  }}
+}}""" + "".join(f"""
+service {name}-login {{
+  {chroot}
+  inet_listener {name} {{
+    port = {port}
+  }}
+  inet_listener {name}s {{
+    port = 0
+  }}
+}}""" for name, port in (("imap", dovecot.imap_port), ("pop3", dovecot.pop3_port)))
+
+
+def with_attributes(dovecot):
+    """Switches on Sieve scripts, METADATA and ACLs."""
+    return {"2.3": """
+mail_attribute_dict = file:%h/attributes
+mail_plugins = acl
+plugin {
+  acl = vfile
+  sieve = file:~/sieve;active=~/active.sieve
+}""", "2.4": """
+mail_attribute {
+  dict file {
+    path = %{home}/attributes
+  }
+}
+mail_plugins {
+  acl = yes
+}
+acl_driver = vfile
+sieve_script personal {
+  path = ~/sieve
+  active_path = ~/active.sieve
+}"""}[dovecot.version]
+
+
+def with_hints(dovecot, port):
+    """Reports each change to the mailfeed on this port."""
+    exporter = {"2.3": f"""
+  format_args = time-rfc3339
+  transport = http-post
+  transport_args = http://127.0.0.1:{port}/
+  transport_timeout = 500msec""", "2.4": f"""
+  time_format = rfc3339
+  driver = http-post
+  http_post_url = http://127.0.0.1:{port}/
+  http_client_request_absolute_timeout = 500msec"""}[dovecot.version]
+    commands = "APPEND *STORE *EXPUNGE *COPY *MOVE CLOSE CREATE RENAME DELETE SUBSCRIBE UNSUBSCRIBE"
+    changes = " OR ".join(f"cmd_name={name}" for name in commands.split())
+    return f"""
+event_exporter mailquorum {{
+  format = json{exporter}
+}}
+metric mailquorum_imap {{
+  exporter = mailquorum
+  filter = event=imap_command_finished AND ({changes})
+}}
+metric mailquorum_delivery {{
+  exporter = mailquorum
+  filter = event=mail_delivery_finished
+}}"""

@@ -1,0 +1,56 @@
+"""The fixtures of the system tests. A test starts what it needs, and the lab ends all of it.
+
+    def test_mail_is_copied(sites, beijing, shanghai, ledger):
+        sites.start("anna@beijing.test", postfix=True, delay_ms=30)
+        ledger.client("anna@beijing.test").gets_mail(at=beijing, count=10)
+        eventually(lambda: ledger.lost(shanghai), equals=[])
+
+A test that needs other parts makes them in its lab: Dovecot(lab, "third"), Process(lab, "haproxy").
+"""
+import pytest
+
+from lib.cluster import Cluster
+from lib.lab import Lab
+from lib.ledger import Ledger
+from lib.link import Link
+from lib.sites import Sites
+
+
+@pytest.fixture
+def lab(request, build, full, seed, machine_network):
+    """The small size runs with sanitizers. Each test draws its own choices from the seed."""
+    lab = Lab(build.release if full else build.asan, f"{seed} {request.node.name}", machine_network)
+    failed_before = request.session.testsfailed
+    yield lab
+    lab.close(failed=request.session.testsfailed > failed_before)
+
+
+@pytest.fixture
+def cluster(lab):
+    return Cluster(lab)
+
+
+@pytest.fixture
+def link(lab):
+    return Link(lab)
+
+
+@pytest.fixture
+def sites(cluster, link):
+    """sites.start() starts the cluster and the link, too."""
+    return Sites(cluster, link)
+
+
+@pytest.fixture
+def beijing(sites):
+    return sites.beijing
+
+
+@pytest.fixture
+def shanghai(sites):
+    return sites.shanghai
+
+
+@pytest.fixture
+def ledger():
+    return Ledger()

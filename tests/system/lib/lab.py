@@ -1,0 +1,143 @@
+"""The directory, the ports and the processes of one test.
+
+Every server of a test is a Process of its Lab. The lab ends these processes and no others. It
+fails the test if a server has crashed, and it shows the logs of a test that has failed.
+"""
+import contextlib
+import os
+import random
+import re
+import shlex
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+from pathlib import Path
+
+from lib.wait import DEADLINE_SECONDS, TIMEOUT_SECONDS, eventually
+
+PORTS = range(10000, 20000)  # below those of the old scripts and of outgoing connections
+LOG_LINES_SHOWN = 20
+LOG_NOISE = re.compile(r"event=(feed\.status|shard\.(changed|added|founded|state)|peer\.connected)"
+                       r"|full_compare|(imap|pop3|lmtp)[-(].*: Info: ")
+SANITIZER = re.compile(r"ERROR: \w+Sanitizer|runtime error:")
+
+
+def run(*command, code=0, input=""):
+    """Runs a program to its end. The exit code must be `code`; None accepts each one."""
+    __tracebackhide__ = True
+    words = [str(word) for word in command]
+    # The search for leaks doubles the cost of a short program. Daemons and unit tests do it.
+    done = subprocess.run(words, input=input, capture_output=True, text=True, errors="replace",
+                          env=os.environ | {"ASAN_OPTIONS": "detect_leaks=0"},
+                          timeout=TIMEOUT_SECONDS)
+    if code not in (None, done.returncode):
+        raise AssertionError(f"{shlex.join(words)} ended with {done.returncode}, not {code}:\n"
+                             f"{done.stdout}{done.stderr}")
+    return done
+
+
+class Lab:
+    def __init__(self, build, seed, machine_network):
+        self.build = build  # it has bin/ and the tools of the tests
+        self.random = random.Random(seed)
+        self.machine_network = machine_network  # conftest.py
+        # The path is short, because the name of a unix socket has at most 107 bytes.
+        self.dir = Path(tempfile.mkdtemp(prefix="mq.", dir="/tmp"))
+        self.dir.chmod(0o711)  # Dovecot and Postfix have users of their own
+        self.processes = []
+        self._ports = random.SystemRandom().sample(PORTS, len(PORTS))
+
+    def port(self):
+        """Returns a free loopback port, and never the same one twice."""
+        while True:
+            with contextlib.suppress(OSError), socket.socket() as probe:
+                probe.bind(("127.0.0.1", self._ports.pop()))
+                return probe.getsockname()[1]
+
+    @staticmethod
+    def burn(processes):
+        """Kills the processes at one moment: none of them sees the end of another one."""
+        for process in processes:
+            if process.is_running():
+                process.freeze()
+        for process in processes:
+            process.kill()
+
+    def close(self, failed):
+        crashes = [f"{each.name} has crashed." for each in self.processes if each.has_crashed()]
+        self.burn(self.processes)
+        if failed or crashes:
+            for process in self.processes:
+                process.show_log()
+            print(f"The files of this test stay in {self.dir}")
+        else:
+            shutil.rmtree(self.dir, ignore_errors=True)
+        assert not crashes
+
+
+class Process:
+    """A program in a process group of its own. It can be started again, with the same log."""
+
+    def __init__(self, lab, name):
+        self.lab, self.name = lab, name
+        self.log_file = lab.dir / f"{name}.log"
+        self._child = None
+        lab.processes.append(self)
+
+    def spawn(self, *command):
+        assert self._child is None, f"{self.name} runs already."
+        with self.log_file.open("a") as log:
+            self._child = subprocess.Popen(
+                [str(word) for word in command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                start_new_session=True, env={**os.environ, "MQ_LOG_TIME": "1"})
+
+    @property
+    def pid(self):
+        return self._child.pid
+
+    def is_running(self):
+        # WNOWAIT leaves a zombie. It keeps the pid, so a later signal cannot hit a stranger.
+        flags = os.WEXITED | os.WNOHANG | os.WNOWAIT
+        return self._child is not None and os.waitid(os.P_PID, self.pid, flags) is None
+
+    def has_crashed(self):
+        return self._child and not self.is_running() or SANITIZER.search(self.log())
+
+    def wait_for_port(self, port):
+        def listens_or_ended():
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", port)) == 0 or not self.is_running()
+        eventually(listens_or_ended)
+        assert self.is_running(), f"{self.name} does not start."
+
+    def wait(self, seconds=DEADLINE_SECONDS):
+        """Waits until the program ends, and returns its exit code."""
+        eventually(lambda: not self.is_running(), seconds=seconds)
+        child, self._child = self._child, None
+        return child.wait()
+
+    def stop(self):
+        os.kill(self.pid, signal.SIGTERM)
+        return self.wait()
+
+    def kill(self, children=True):
+        """Sends kill -9. With its children, the program ends as in a fire."""
+        if self._child is not None:
+            (os.killpg if children else os.kill)(self.pid, signal.SIGKILL)
+            self.wait()
+
+    def freeze(self):
+        os.killpg(self.pid, signal.SIGSTOP)
+
+    def thaw(self):
+        os.killpg(self.pid, signal.SIGCONT)
+
+    def log(self):
+        return self.log_file.read_text(errors="replace") if self.log_file.exists() else ""
+
+    def show_log(self):
+        lines = [line for line in self.log().splitlines() if not LOG_NOISE.search(line)]
+        if lines:
+            print(f"---- {self.log_file}", *lines[-LOG_LINES_SHOWN:], sep="\n")

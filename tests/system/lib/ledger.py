@@ -1,0 +1,204 @@
+"""What real SMTP, IMAP and POP3 clients were told. Tests judge by it, not by the product's report.
+
+    anna = ledger.client("anna@beijing.test")
+    anna.gets_mail(at=beijing, count=10)    # the ledger notes each 250
+    anna.reads(at=beijing)                  # it notes which message each UID names
+    assert ledger.lost(shanghai) == []      # it logs in there, and reads all mail
+
+`at` is anything with smtp_port, imap_port or pop3_port. The ledger knows a message by its
+Message-ID, and ignores mail that it has not sent. A refusal or a broken connection raises OSError.
+The message of such an attempt may exist or not, but never twice. Threads may share a ledger.
+"""
+import contextlib
+import hashlib
+import imaplib
+import itertools
+import poplib
+import random
+import re
+import smtplib
+from collections import Counter
+from email.utils import formatdate
+
+from lib.dovecot import PASSWORD
+from lib.wait import TIMEOUT_SECONDS
+
+MESSAGE_ID = re.compile(rb"Message-ID: <(\d+@ledger\.test)>")
+LIST_REPLY = re.compile(r'\(.*?\) "." "?(.*?)"?')
+
+
+class Ledger:
+    def __init__(self):
+        self._clients = {}
+        self._serials = itertools.count(1)
+        self._digests = {}
+
+    def client(self, user):
+        return self._clients.setdefault(user, Client(self, user))
+
+    def lost(self, at):
+        """Returns (user, id) of accepted mail that no folder has unchanged, and no user deleted."""
+        return self._judge(lambda client: client.accepted - client.deleting - set(client.reads(at)))
+
+    def doubled(self, at):
+        return self._judge(lambda client: [id for id, n in Counter(client.reads(at)).items()
+                                           if n > 1])
+
+    def undeleted(self, at):
+        """Returns (user, id) of mail that is there, although its deletion was confirmed."""
+        return self._judge(lambda client: client.deleted & set(client.reads(at)))
+
+    def renumbered(self):
+        """Returns (user, id) of mail that had two UIDs in one folder, or two POP3 UIDLs."""
+        def find(client):
+            counts = Counter((id, place) for place, _, id in set(client.numbers))
+            return {id for (id, _), n in counts.items() if n > 1}
+        return self._judge(find)
+
+    def reused_numbers(self):
+        """Returns (user, (folder, number)) of each UID or UIDL that has named two messages."""
+        def find(client):
+            counts = Counter((place, number) for place, number, _ in set(client.numbers))
+            return [key for key, n in counts.items() if n > 1]
+        return self._judge(find)
+
+    def _judge(self, find):
+        clients = list(self._clients.values())
+        assert any(client.accepted for client in clients), "The ledger has no mail to judge by."
+        return sorted((client.user, item) for client in clients for item in find(client))
+
+    def compose(self, user, size):
+        id = f"{next(self._serials)}@ledger.test"
+        body = random.Random(id).randbytes(size // 2).hex("\n", 36).replace("\n", "\r\n")
+        # Postfix would add a missing Date behind these headers, and so change the digest.
+        text = (f"Message-ID: <{id}>\r\nFrom: sender@ledger.test\r\nTo: {user}\r\n"
+                f"Date: {formatdate()}\r\nSubject: {id}\r\n\r\n.a dot\r\n{body}\r\n").encode()
+        self._digests[id] = hashlib.sha256(text).digest()
+        return id, text
+
+    def identify(self, text):
+        """Returns the id of an unchanged message, or None. Servers add headers only in front."""
+        if match := MESSAGE_ID.search(text):
+            id = match[1].decode()
+            if self._digests.get(id) == hashlib.sha256(text[match.start():]).digest():
+                return id
+        return None
+
+
+class Client:
+    """One user. Each step uses a new connection, and returns the ids of its messages."""
+
+    def __init__(self, ledger, user):
+        self.ledger, self.user = ledger, user
+        self.accepted = set()
+        self.deleting = set()  # the client has asked for the deletion
+        self.deleted = set()  # the server has confirmed it
+        self.numbers = set()  # (folder, (UIDVALIDITY, UID), id), or ("POP3", UIDL, id)
+
+    def gets_mail(self, at, count=1, size=1000):
+        with smtplib.SMTP("127.0.0.1", at.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:
+            return self._submit(count, size,
+                                lambda text: smtp.sendmail("sender@ledger.test", self.user, text))
+
+    def gets_mail_by_lmtp(self, at, count=1, size=1000):
+        with smtplib.LMTP("127.0.0.1", at.dovecot.lmtp_port, "client.test",
+                          timeout=TIMEOUT_SECONDS) as lmtp:
+            return self._submit(count, size,
+                                lambda text: lmtp.sendmail("sender@ledger.test", self.user, text))
+
+    def gets_files(self, at, count=1, directory=""):
+        """This is the fastest way to much mail. It needs a Maildir, and no running Dovecot."""
+        return self._submit(count, 10, lambda text: at.dovecot.write_file(
+            self.user, directory, text.replace(b"\r\n", b"\n")))
+
+    def appends(self, at, count=1, size=1000, folder="INBOX"):
+        with self.imap(at) as imap:
+            return self._submit(count, size,
+                                lambda text: _ok(imap.append(f'"{folder}"', None, None, text)))
+
+    def _submit(self, count, size, send):
+        ids = []
+        for _ in range(count):
+            id, text = self.ledger.compose(self.user, size)
+            send(text)
+            self.accepted.add(id)
+            ids.append(id)
+        return ids
+
+    def logs_in(self, at):
+        with contextlib.suppress(OSError), self.imap(at):
+            return True
+        return False
+
+    def reads(self, at):
+        """Reads all folders by IMAP, and changes no flag."""
+        with self.imap(at) as imap:
+            folders = [LIST_REPLY.fullmatch(line.decode())[1]
+                       for line in _ok(imap.list()) if rb"\Noselect" not in line]
+            return [id for folder in folders for id, _ in self._read(imap, folder)]
+
+    def deletes(self, ids, at, folder="INBOX"):
+        with self.imap(at) as imap:
+            found = [(id, uid) for id, uid in self._read(imap, folder, readonly=False) if id in ids]
+            assert {id for id, _ in found} == set(ids), f"{folder} lacks some of {ids}."
+            uids = ",".join(uid for _, uid in found)
+            self.deleting.update(ids)
+            _ok(imap.uid("STORE", uids, "+FLAGS", r"(\Deleted)"))
+            _ok(imap.uid("EXPUNGE", uids))
+            self.deleted.update(ids)
+
+    def _read(self, imap, folder, readonly=True):
+        """Selects the folder, and returns (id, UID) of its messages."""
+        _ok(imap.select(f'"{folder}"', readonly))
+        uidvalidity = int(imap.response("UIDVALIDITY")[1][0])
+        found = []
+        for part in _ok(imap.uid("FETCH", "1:*", "(BODY.PEEK[])")):
+            if isinstance(part, tuple) and (id := self.ledger.identify(part[1])):
+                uid = re.search(r"UID (\d+)", part[0].decode())[1]
+                self.numbers.add((folder, (uidvalidity, int(uid)), id))
+                found.append((id, uid))
+        return found
+
+    def pops(self, at, delete=False):
+        """Fetches the INBOX by POP3. Dovecot marks this mail as seen."""
+        with self.pop3(at) as pop3:
+            ids = []
+            for number, uidl in (line.decode().split() for line in pop3.uidl()[1]):
+                if id := self.ledger.identify(b"\r\n".join([*pop3.retr(number)[1], b""])):
+                    self.numbers.add(("POP3", uidl, id))
+                    ids.append(id)
+                    if delete:
+                        self.deleting.add(id)
+                        pop3.dele(number)
+            pop3.quit()
+            self.deleted.update(ids if delete else ())
+            return ids
+
+    @contextlib.contextmanager
+    def imap(self, at):
+        """Gives an imaplib session that is logged in."""
+        try:
+            with imaplib.IMAP4("127.0.0.1", at.imap_port, TIMEOUT_SECONDS) as imap:
+                imap.login(self.user, PASSWORD)
+                yield imap
+        except imaplib.IMAP4.error as error:
+            raise OSError(f"IMAP of {self.user}: {error}") from error
+
+    @contextlib.contextmanager
+    def pop3(self, at):
+        """Gives a poplib session that is logged in."""
+        try:
+            with contextlib.closing(poplib.POP3("127.0.0.1", at.pop3_port,
+                                                TIMEOUT_SECONDS)) as pop3:
+                pop3.user(self.user)
+                pop3.pass_(PASSWORD)
+                yield pop3
+        except poplib.error_proto as error:
+            raise OSError(f"POP3 of {self.user}: {error}") from error
+
+
+def _ok(reply):
+    status, data = reply
+    if status != "OK":
+        raise imaplib.IMAP4.error(f"{status} {data}")
+    return data

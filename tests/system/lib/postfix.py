@@ -1,0 +1,84 @@
+"""A private Postfix that relays to a Dovecot. It uses no file of the system's one, and needs root.
+
+A test may change `settings` (main.cf) before the start.
+"""
+import json
+import shutil
+
+from lib.lab import Process, run
+
+QUEUE_DIRECTORIES = ("active bounce corrupt defer deferred flush hold incoming maildrop pid "
+                     "private public saved trace").split()
+SERVICES = """
+pickup     unix       n - n 2     1 pickup
+cleanup    unix       n - n -     0 cleanup
+qmgr       unix       n - n 300   1 qmgr
+rewrite    unix       - - n -     - trivial-rewrite
+bounce     unix       - - n -     0 bounce
+defer      unix       - - n -     0 bounce
+trace      unix       - - n -     0 bounce
+flush      unix       n - n 1000? 0 flush
+proxymap   unix       - - n -     - proxymap
+smtp       unix       - - n -     - smtp
+lmtp       unix       - - n -     - lmtp
+showq      unix       n - n -     - showq
+error      unix       - - n -     - error
+retry      unix       - - n -     - error
+anvil      unix       - - n -     1 anvil
+scache     unix       - - n -     1 scache
+postlog    unix-dgram n - n -     1 postlogd
+"""
+
+
+class Postfix(Process):
+    def __init__(self, lab, name, dovecot):
+        super().__init__(lab, f"postfix-{name}")
+        self.smtp_port = lab.port()
+        self.dir = lab.dir / self.name
+        self.config_dir = self.dir / "etc"
+        self.settings = {
+            "compatibility_level": "3.6",
+            "queue_directory": self.dir / "queue",
+            "data_directory": self.dir / "data",
+            "maillog_file": self.log_file,
+            "maillog_file_prefixes": lab.dir,
+            "multi_instance_name": self.name,
+            "multi_instance_enable": "yes",
+            "myhostname": f"{self.name}.test",
+            "mydestination": "",
+            "alias_maps": "",
+            "mynetworks": "127.0.0.0/8",
+            "inet_interfaces": "127.0.0.1",
+            "inet_protocols": "ipv4",
+            "default_transport": f"lmtp:inet:127.0.0.1:{dovecot.lmtp_port}",
+            "smtp_dns_support_level": "disabled",
+            "smtpd_peername_lookup": "no",
+            "smtpd_relay_restrictions": "permit_mynetworks, reject",
+            "enable_long_queue_ids": "yes",
+            "in_flow_delay": "0s",
+            "queue_run_delay": "1s",
+            "minimal_backoff_time": "1s",
+            "maximal_backoff_time": "2s",
+        }
+
+    def start(self):
+        self.config_dir.mkdir(parents=True, exist_ok=True)
+        # `postfix check` would make these directories, but it takes seconds.
+        for path in (self.dir / "data", *(self.dir / "queue" / name for name in QUEUE_DIRECTORIES)):
+            path.mkdir(parents=True, exist_ok=True)
+            shutil.chown(path, "postfix", "postdrop")
+        (self.config_dir / "main.cf").write_text(
+            "".join(f"{key} = {value}\n" for key, value in self.settings.items()))
+        (self.config_dir / "master.cf").write_text(
+            f"127.0.0.1:{self.smtp_port} inet n - n - 100 smtpd{SERVICES}")
+        # `postfix start` would detach the master, and the lab could not be sure of its pid.
+        daemons = self.tool("postconf", "-h", "daemon_directory").strip()
+        self.spawn(f"{daemons}/master", "-c", self.config_dir)
+        self.wait_for_port(self.smtp_port)
+
+    def tool(self, name, *arguments):
+        """Runs postqueue, postsuper or another tool for this Postfix, and returns its output."""
+        return run(f"/usr/sbin/{name}", "-c", self.config_dir, *arguments).stdout
+
+    def queue(self):
+        return [json.loads(line) for line in self.tool("postqueue", "-j").splitlines()]

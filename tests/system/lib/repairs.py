@@ -1,0 +1,84 @@
+"""The common parts of the tests of `store rejoin`, `copy restore`, `repair` and `seed`."""
+import contextlib
+import threading
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from lib.cluster import FIVE_NODES, THREE_NODES
+from lib.wait import eventually
+
+# For Sites.choose_stores. The full size has each pair of versions, and each format.
+RUNS = [0, *(pytest.param(run, marks=pytest.mark.full_only) for run in (1, 2, 3))]
+WORK_FOLDER = "mailquorum-work-"
+
+
+def start(sites, user, full, **more):
+    # A killed feed waits for its old lease.
+    sites.start(user, nodes=FIVE_NODES if full else THREE_NODES, feed={"feed.lease_ttl": "2s"},
+                **more)
+
+
+def listing(site, user, fields):
+    return set(site.dovecot.fetch(user, fields))
+
+
+def has_ended(cluster, user):
+    return cluster.ask(f"home show {user}")["repair"] is None
+
+
+def assert_a_clean_end(sites, user):
+    """The order ends, the stores become equal, no folder has a message twice, and all is tidy."""
+    eventually(lambda: has_ended(sites.cluster, user), seconds=120)
+    sites.wait_until_equal(user)
+    for site in sites:
+        messages = Counter(site.dovecot.fetch(user, "mailbox guid"))
+        assert [message for message, n in messages.items() if n > 1] == []
+        assert WORK_FOLDER not in site.dovecot.adm(f"mailbox list -u {user}")
+
+
+@contextlib.contextmanager
+def mail_keeps_coming(client, at):
+    """A refused message is no failure here. The ledger knows which ones were accepted."""
+    enough = threading.Event()
+
+    def deliver():
+        while not enough.wait(0.3):
+            with contextlib.suppress(OSError):
+                client.gets_mail_by_lmtp(at)
+
+    before = len(client.accepted)
+    with ThreadPoolExecutor(1) as pool:
+        deliveries = pool.submit(deliver)
+        try:
+            eventually(lambda: len(client.accepted) > before)
+            yield
+        finally:
+            enough.set()
+    deliveries.result()
+
+
+def crash_feed_at_work(site, user, folder, within_seconds):
+    """Kills the feed soon after a work folder with this pattern appears, and starts it again.
+
+    Returns False if the order has ended before such a folder was seen.
+    """
+    top = site.dovecot.home(user) / "Maildir"
+
+    def is_at_work():
+        for _ in range(200):  # a folder may exist for a few milliseconds only
+            if any(any(top.glob(start + WORK_FOLDER + folder)) for start in (".", "mailboxes/")):
+                return True
+            time.sleep(0.005)
+        return False
+
+    if eventually(lambda: is_at_work() and "at work"
+                  or has_ended(site.cluster, user) and "ended", seconds=120) == "ended":
+        return False
+    time.sleep(site.feed.lab.random.uniform(0, within_seconds))
+    site.feed.crash()
+    site.feed.start()
+    print(f"{site.feed.name} was killed at its work folder {folder}")
+    return True

@@ -1,0 +1,106 @@
+"""Beijing and Shanghai: two mail hosts that copy their mail to each other, beside a cluster.
+
+Both Dovecots know all users. A user is NAME@beijing.test or NAME@shanghai.test, and the domain
+names the first home.
+"""
+from collections import Counter
+
+from lib.cluster import FIVE_NODES
+from lib.dovecot import FORMATS, Dovecot, versions
+from lib.feed import Feed
+from lib.postfix import Postfix
+from lib.wait import eventually
+
+
+class Site:
+    def __init__(self, cluster, name):
+        self.cluster, self.name = cluster, name
+        self.dovecot = Dovecot(cluster.lab, name)
+        self.postfix = Postfix(cluster.lab, name, self.dovecot)
+        self.feed = Feed(cluster, name, self.dovecot)
+        # Clients and the other site dial these ports.
+        self.imap_port, self.pop3_port = self.dovecot.imap_port, self.dovecot.pop3_port
+        self.smtp_port, self.copy_port = self.postfix.smtp_port, self.feed.copy_port
+
+    def burn(self):
+        """Kills the mail host and the nodes of this site at one moment. The disks stay."""
+        everything = [self.feed, self.dovecot, self.postfix, *self.cluster.nodes_at(self.name)]
+        self._burnt = [process for process in everything if process.is_running()]
+        self.cluster.lab.burn(self._burnt)
+
+    def come_back(self):
+        for process in reversed(self._burnt):
+            process.start()
+
+
+class Sites:
+    def __init__(self, cluster, link):
+        self.cluster, self.link = cluster, link
+        self.beijing, self.shanghai = Site(cluster, "beijing"), Site(cluster, "shanghai")
+
+    def __iter__(self):
+        return iter((self.beijing, self.shanghai))
+
+    def choose_stores(self, run, seed):
+        """Before the start: runs 0 to 3 of one seed have each pair of versions, and each format."""
+        pair = (run + seed) % 4
+        self.beijing.dovecot.version = versions()[-(pair // 2)]
+        self.shanghai.dovecot.version = versions()[-(pair % 2)]
+        self.beijing.dovecot.format = FORMATS[(run + seed) % 3]
+        self.shanghai.dovecot.format = FORMATS[(run + seed + seed // 3) % 3]
+
+    def start(self, *users, format=None, dovecot=None, feed=None, postfix=False, paired=True,
+              delay_ms=None, nodes=FIVE_NODES):
+        """Starts both sites. The seed draws the version and the format of each Dovecot.
+
+        format    the format of both stores, for a test that touches their files
+        dovecot   one more part for Dovecot.config
+        feed      more settings for both feeds
+        postfix   each site has a Postfix, too
+        paired    the feeds copy from the start; otherwise they wait for pair()
+        delay_ms  the sites talk through the link, which delays each direction so long
+        """
+        link = None if delay_ms is None else self.link
+        self.cluster.create(nodes, link=link)
+        ways = ((self.beijing, self.shanghai), (self.shanghai, self.beijing))
+        if link:
+            for site, other in ways:
+                other.copy_port = link.route(site.feed.name, other.feed.name, other.copy_port)
+            link.start(delay_ms)
+        for site, other in ways:
+            site.dovecot.format = format or site.dovecot.format
+            site.dovecot.config.append(dovecot or "")
+            site.dovecot.start(*users)
+            if postfix:
+                site.postfix.start()
+                site.feed.settings |= {"postfix.enabled": "yes",
+                                       "postfix.config_directories": site.postfix.config_dir}
+            if paired:
+                site.feed.settings["copy.to"] = f"{other.name}@127.0.0.1:{other.copy_port}"
+            site.feed.settings |= feed or {}
+        self.cluster.start_nodes()
+        self.cluster.change("config set users.shard '*@beijing.test=mail-beijing "
+                            "*@shanghai.test=mail-shanghai'", confirm="users.shard")
+        for site in self:
+            site.feed.start()
+
+    def pair(self):
+        addresses = " ".join(f"{site.name}@localhost:{site.copy_port}" for site in self)
+        self.cluster.change(f"copy pair {addresses}", confirm="beijing")
+
+    def home_of(self, user):
+        """Returns the site that the user's domain names."""
+        return self.beijing if user.endswith("@beijing.test") else self.shanghai
+
+    def differences(self, *users):
+        """Returns what only one of the two stores has. It reads the stores, not the record."""
+        found = []
+        for user in users:
+            beijing, shanghai = (Counter(site.dovecot.contents(user)) for site in self)
+            found += [("only beijing", user, *item) for item in beijing - shanghai]
+            found += [("only shanghai", user, *item) for item in shanghai - beijing]
+        return found
+
+    def wait_until_equal(self, *users):
+        __tracebackhide__ = True
+        eventually(lambda: self.differences(*users), equals=[])
