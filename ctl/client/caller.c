@@ -570,10 +570,12 @@ static bool passing(enum status s)
 }
 
 /* Does this refusal settle an earlier attempt whose outcome is unknown? Only a refusal from apply
- * itself does, because a session repeats the answer to the first attempt. */
-static bool settles(enum status s)
+ * itself does, because a session repeats the answer to the first attempt. A command without a
+ * session can be refused just because its first attempt was applied. */
+static bool settles(const Mq__RequestHeader *header, enum status s)
 {
-    return s == STATUS_CONFLICT || s == STATUS_NOT_FOUND;
+    return (header->op != MQ__OP__OP_SUBMIT || header->session != NULL) &&
+           (s == STATUS_CONFLICT || s == STATUS_NOT_FOUND);
 }
 
 /* What an answer asks for: true = once more. */
@@ -621,11 +623,11 @@ static void keep(struct calling *k, const struct call_answer *a)
     }
 }
 
-static enum status conclude(struct caller *c, struct calling *k, struct call_answer *out_answer,
-                            struct error *e)
+static enum status conclude(struct caller *c, const Mq__RequestHeader *header, struct calling *k,
+                            struct call_answer *out_answer, struct error *e)
 {
     if (k->has_kept) {
-        if (k->maybe && !settles(k->kept.status)) {
+        if (k->maybe && !settles(header, k->kept.status)) {
             k->kept.outcome = MQ__OUTCOME__OUTCOME_UNKNOWN;
         }
         *out_answer = k->kept;
@@ -684,7 +686,7 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
             bool followed = more && follow(c, a.leader);
             keep(&k, &a);
             if (!more) {
-                return conclude(c, &k, out_answer, e);
+                return conclude(c, header, &k, out_answer, e);
             }
             if (!followed) {
                 go_on(c);
@@ -696,7 +698,7 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
         bool tired =
             k.failures >= 2 * c->targets_n && header->op != MQ__OP__OP_SUBMIT && !k.has_kept;
         if ((flags & CALL_THIS_NODE) != 0 || late || tired) {
-            return conclude(c, &k, out_answer, e);
+            return conclude(c, header, &k, out_answer, e);
         }
         if (k.failures % c->targets_n == 0) {
             pause_ms(CALLER_PAUSE_MS, deadline_at_ms);
