@@ -14,6 +14,10 @@ lacks something. Root can install everything, so for root that is a failure.
 Under root a script gets a PID namespace, unless its test has the mark `container`. Old scripts
 signal processes that ended long ago, and a busy machine gives their ids to the processes of other
 tests within minutes. Simulators and fuzzers get none, because they name files by their process id.
+
+Linux shares the processor between sessions first, and only then between their processes
+(autogroup). So a script gets a session of its own, and at the small size each of its nodes, too. In
+one session with all other scripts, a node waits long enough to lose its lead.
 """
 
 import contextlib
@@ -70,7 +74,7 @@ def follow(command, environment, nice):
         # A new session would get a share of the processor of its own, whatever its priority is.
         process = subprocess.Popen(["nice", f"-n{nice}", *command], cwd=TOP, env=environment,
                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                   process_group=0)
+                                   start_new_session=not nice, process_group=0 if nice else None)
         try:
             while process.poll() is None:
                 print(reader.read(), end="", flush=True)
@@ -133,6 +137,7 @@ def run(request, build, full, scratch, network):
         is_container = request.node.get_closest_marker("container")
         if network.own is not None and not nice and not is_container:
             command = OWN_PIDS + command
+            variables["CLUSTER_WRAP"] = "" if full else "setsid"
         output = follow(command, os.environ | {k: str(v) for k, v in variables.items()}, nice)
         if check:
             judge(Path(program).name, output)
