@@ -103,6 +103,21 @@ trap 'exit 1' INT TERM
 
 json() { cluster_ctl -o json "$@" 2>/dev/null; }
 
+# Gives an order again while a precondition refuses it (exit code 20: nothing has changed). A busy
+# machine can leave a follower behind for a moment, and a shard has no leader while its lead moves.
+order() {
+    local end=$((SECONDS + 10 * ${MQ_PATIENCE:-1})) code
+    while :; do
+        cluster_ctl "$@" >"$D/order.out" 2>"$D/order.err"
+        code=$?
+        [[ $code -eq 20 && $SECONDS -lt $end ]] || break
+        sleep 0.5
+    done
+    cat "$D/order.out"
+    cat "$D/order.err" >&2
+    return "$code"
+}
+
 # ---- the cluster ---------------------------------------------------------------------------------
 
 say 'Bootstrap a cluster: beijing 2, shanghai 2, witness 1;' \
@@ -245,8 +260,8 @@ compare() {
     local site user equal=0 records=0
     for site in beijing shanghai; do
         for user in ${USERS[$site]}; do
-            truth "$site" "$user" >"$D/truth"
             for _ in $(seq $((100 * ${MQ_PATIENCE:-1}))); do
+                truth "$site" "$user" >"$D/truth" # the last message may still be on its way
                 record "${OTHER[$site]}" "$user" >"$D/record"
                 if cmp -s "$D/truth" "$D/record"; then break; fi
                 sleep 0.2
@@ -301,7 +316,8 @@ row '  writes acknowledged / refused / unknown' \
 cluster_ctl status | sed 's/^/  /'
 note "$LEADER comes back"
 cluster_start "$LEADER"
-cluster_wait 30 || fail "$LEADER did not come back"
+# A lead that still moves home would make the next plan stale.
+cluster_wait 30 home || fail "$LEADER did not come back"
 
 NOW=$(cluster_leader mail-beijing)
 TARGET=sh1
@@ -312,7 +328,7 @@ cluster_ctl shard lead mail-beijing --to "$TARGET" --plan | sed 's/^/  /'
 HASH=$(json shard lead mail-beijing --to "$TARGET" --plan |
     jq -r '.data.hash // .data.plan.hash // empty')
 [[ -n $HASH ]] || fail 'no plan'
-cluster_ctl shard lead mail-beijing --to "$TARGET" --apply "$HASH" --reason demo | sed 's/^/  /' ||
+order shard lead mail-beijing --to "$TARGET" --apply "$HASH" --reason demo | sed 's/^/  /' ||
     fail 'switchover'
 stop_writer
 [[ $(cluster_leader mail-beijing) == "$TARGET" ]] || fail "$TARGET does not lead mail-beijing"
@@ -453,13 +469,15 @@ fire_judge "$D/held-burnt" "$D/held-shanghai" "$D/listed" "$POSITION" "$D/untrue
 row 'messages lost with beijing' "$FIRE_LOST of $(grep -c @beijing.test "$D/held-burnt");" \
     "listed $FIRE_LISTED, each of them true ($FIRE_MOVED moved or expunged just then)"
 QUEUED=0 GONE=0
-# Postfix goes on until it burns: what left its queue since it was listed has a line in its log
+# Postfix goes on until it burns: what left its queue since it was listed has a line in its log.
+# The fire can cut off that line. The delivered message then has the id in its Received header.
 while read -r id; do
     grep -qw "$id" "$D/ledger-beijing" || fail "queue item $id was never accepted"
     if [[ -n $(find "$D/burnt/beijing/postfix/queue"/{active,deferred,incoming,hold} -name "$id" \
         -print -quit) ]]; then
         QUEUED=$((QUEUED + 1))
-    elif grep -q "$id: removed" "$D/burnt/beijing/postfix/log/mail.log"; then
+    elif grep -q "$id: removed" "$D/burnt/beijing/postfix/log/mail.log" ||
+        grep -rqwF "$id" "$D/burnt/beijing/home"; then
         GONE=$((GONE + 1))
     else
         fail "queue item $id is not in the burnt queue"
@@ -532,7 +550,7 @@ for node in bj1 bj2; do
     until_says 30 "any(.messages[]; .id == \"DISK_EMPTY\" and .object == \"$node\")" status ||
         fail "status does not name $node"
     note "clusterctl member replace $node --confirm $node --reason 'empty disk'"
-    cluster_ctl -q --timeout 2m member replace $node --confirm $node --reason 'empty disk' |
+    order -q --timeout 2m member replace $node --confirm $node --reason 'empty disk' |
         sed -n '1s/^/  /p' || fail "$node is not replaced"
 done
 until_says 60 'all(.data.shards[]; .voters_up == 5)' shards && cluster_ctl verify >/dev/null ||

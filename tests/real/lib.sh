@@ -110,8 +110,11 @@ site_queue() {
     local before
     before=$(postfix_ids "$HOST/p")
     echo 'Subject: x' | postfix_send "$HOST/p" s@src.test "$@" || fail "Postfix takes no mail"
-    ID=$(postfix_ids "$HOST/p" | grep -vxF "$before")
+    until_ 5 new_id_ "$before"
 }
+
+# A listing can miss a message that moves between two queues, or show it twice.
+new_id_() { ID=$(postfix_ids "$HOST/p" | grep -vxF "$1" | sort -u) && [[ -n $ID ]]; }
 
 site_changes() { mail_store "$HOST/d/home" >"$HOST/before"; }
 

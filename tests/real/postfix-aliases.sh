@@ -14,7 +14,7 @@ fate_is "$alias" deferred
 sed -i /defer_transports/d "$HOST/p/etc/main.cf" && postfix_reload "$HOST/p"
 postfix_flush "$HOST/p"
 fate_is "$alias" requeued
-ID=$(postfix_ids "$HOST/p")
+until_ 20 new_id_ "$alias" || fail "Postfix has no message for the people of the alias"
 fate_is "$ID" deferred
 recipients=$(cluster_ctl -o json queue show "$CASE" "$ID" | jq -c '[.data.items[0].recipients[].address]')
 [[ $recipients == *b@slow.test* ]] || fail "the node has the recipients $recipients"

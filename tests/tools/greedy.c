@@ -13,6 +13,7 @@
 #include "tests/lib/load_client.h"
 
 #define DEADLINE_MS 10000u
+#define TRIES_MAX   10
 
 static struct load load;
 
@@ -33,9 +34,16 @@ static void take(const char *host, unsigned i, struct buffer *packed, struct loa
     header.op = MQ__OP__OP_SUBMIT;
     header.user = user;
     buffer_clear(packed);
-    if (load_pack(&command.base, packed) == OK) {
+    if (load_pack(&command.base, packed) != OK) {
+        return;
+    }
+    /* An election leaves the outcome unknown. A second lease of a store takes no second place. */
+    for (int tries = 0; tries < TRIES_MAX; tries++) {
         load_call(&load, 0, &header, (struct bytes){packed->data, packed->size}, DEADLINE_MS,
                   out_a);
+        if (out_a->status == OK || out_a->status == STATUS_FULL) {
+            return;
+        }
     }
 }
 

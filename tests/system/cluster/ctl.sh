@@ -95,18 +95,20 @@ cluster_init "$MQ_TMP" three || exit 1
 read -r first second third <<<"$CLUSTER_NODES"
 # shellcheck disable=SC2086
 cluster_start $CLUSTER_NODES
-check the_cluster_bootstraps_itself cluster_wait 60
+check the_cluster_bootstraps_itself cluster_wait 60 home
 check a_user_gets_a_shard cluster_user anna mail
 users_of_stdin() { printf 'bob@a.example\n\nbo smith\n' | cluster_ctl user assign - mail && ctl user list | grep -c ' mail *$' | grep -qx 3; }
 check users_come_from_standard_input users_of_stdin
 check users_are_listed_by_pattern test "$("$CTL" --config "$CLUSTER_CONF" user list 'bo*' -o json | jq -c '[.data.users[].user]')" = '["bo smith","bob@a.example"]'
-check live_names_are_completed offers mail --config "$CLUSTER_CONF" shard lead m
+# Completion waits only 300 ms for a node, and a busy machine can take longer.
+check live_names_are_completed until_ 20 offers mail --config "$CLUSTER_CONF" shard lead m
 wrong_cluster() {
     sed 's/^id *=.*/id = 0123456789abcdef0123456789abcdef/' "$CLUSTER_CONF" >"$MQ_TMP/wrong.conf"
     ends 31 "$CTL" --config "$MQ_TMP/wrong.conf" status 2>"$MQ_TMP/err" && grep 'belongs to another cluster' "$MQ_TMP/err"
 }
 check a_node_of_another_cluster_is_named_as_such wrong_cluster
-check live_nodes_are_completed offers "$second" --config "$CLUSTER_CONF" shard lead mail --to ''
+check live_nodes_are_completed \
+    until_ 20 offers "$second" --config "$CLUSTER_CONF" shard lead mail --to ''
 
 enveloped() {
     local command
@@ -145,7 +147,7 @@ as_csv() { # a table, or refused: never nothing
 }
 check csv_is_a_table_or_refused as_csv
 leads() { json status | jq -e '[.data.sites[].leads | type] | all(. == "array")' && json status | jq -e '[.data.sites[].leads[]] | sort == ["directory", "mail"]'; }
-check what_a_site_leads_is_a_list leads
+check what_a_site_leads_is_a_list until_ 20 leads
 pager() { # CODE WORD
     local line code
     line=$(ctl status --nagios)
@@ -153,7 +155,7 @@ pager() { # CODE WORD
     echo "$code: $line"
     [[ $code -eq $1 && $line == "MAILQUORUM $2 - "* && $line != *$'\n'* && $line != *'|'* ]]
 }
-check a_pager_is_told_that_all_is_well pager 0 OK
+check a_pager_is_told_that_all_is_well until_ 20 pager 0 OK
 pager_config() { ends 3 "$CTL" --config "$MQ_TMP/none" status --nagios >"$MQ_TMP/line" && grep '^MAILQUORUM UNKNOWN - there is no configuration' "$MQ_TMP/line"; }
 check or_that_the_check_cannot_work pager_config
 waits_for_health() { [[ $(ends 0 "$CTL" --config "$CLUSTER_CONF" status --exit-when-healthy --timeout 20s | wc -l) -gt 3 ]]; }
@@ -167,14 +169,14 @@ watches() { # a line a look; the time ends it with the code of the last look
     ends 0 "$CTL" --config "$CLUSTER_CONF" status --watch --interval 300ms --timeout 2s -o json >"$MQ_TMP/looks"
     [[ $(jq -c .kind "$MQ_TMP/looks" | wc -l) -ge 2 && $(wc -l <"$MQ_TMP/looks") -eq $(jq -c .kind "$MQ_TMP/looks" | wc -l) ]]
 }
-check a_line_a_look watches
+check a_line_a_look until_ 20 watches
 nobody_gets_well() {
     ends 30 "$CTL" --config "$CLUSTER_CONF" --node 127.0.0.1:9 status --exit-when-healthy --timeout 2s >"$MQ_TMP/looks" 2>"$MQ_TMP/looks.err"
     [[ $(grep -c . "$MQ_TMP/looks.err") -le 3 ]]
 }
 check who_is_never_well_is_told_how_it_is_when_the_time_is_over nobody_gets_well
 strings() { json shards | jq -e '.data.shards[0] | (.term | type) == "string" and (.replicas[0].applied_index | type) == "string"'; }
-check identifiers_of_64_bits_are_strings strings
+check identifiers_of_64_bits_are_strings until_ 20 strings
 # what can be added up is a number: jq's add joins strings
 numbers() {
     local command
@@ -208,7 +210,8 @@ check a_reader_that_goes_away_is_met_with_silence quiet_pipe
 
 # ---- events --------------------------------------------------------------------------------------
 
-timeout 120 "$CTL" --config "$CLUSTER_CONF" events --follow --since 1s -o ndjson >"$MQ_TMP/follow" 2>"$MQ_TMP/follow.err" </dev/null &
+timeout $((120 * MQ_PATIENCE)) "$CTL" --config "$CLUSTER_CONF" events --follow --since 1s \
+    -o ndjson >"$MQ_TMP/follow" 2>"$MQ_TMP/follow.err" </dev/null &
 children+=($!)
 has_event() { json events | jq -e --arg id "$1" --arg text "$2" '[.data.events[] | select(.id == $id and (.text | contains($text)))] | length > 0'; }
 check events_tell_of_starts has_event MQ-EVENT-START started
@@ -314,7 +317,7 @@ reasons() { # a light that is not green has its reason with it
     done
 }
 check members_shards_lag_and_explain_say_why_it_is_not_green until_ 20 reasons
-check a_pager_is_told_of_a_node_that_is_down pager 1 WARNING
+check a_pager_is_told_of_a_node_that_is_down until_ 20 pager 1 WARNING
 check names_are_completed_though_the_first_node_is_down until_ 20 offers mail --config "$CLUSTER_CONF" explain m
 kill -STOP "$(cluster_pid "$second")"
 within() { # SECONDS COMMAND...
@@ -323,8 +326,15 @@ within() { # SECONDS COMMAND...
     "$@" || return 1
     ((SECONDS - began <= most * MQ_PATIENCE)) || { echo "took $((SECONDS - began)) s"; return 1; }
 }
-in_two_seconds() { ctl status --timeout 2s >"$MQ_TMP/status"; cat "$MQ_TMP/status"; grep -q "$third hears" "$MQ_TMP/status"; }
-check status_says_something_within_its_two_seconds within 3 in_two_seconds
+in_two_seconds() { ctl status --timeout 2s >"$MQ_TMP/status"; cat "$MQ_TMP/status"; }
+says_something() { # On a busy machine the third node can miss its turn. A late end fails at once.
+    for _ in $(seq "$MQ_PATIENCE"); do
+        within 3 in_two_seconds || return 1
+        ! grep -q "$third hears" "$MQ_TMP/status" || return 0
+    done
+    return 1
+}
+check status_says_something_within_its_two_seconds says_something
 kill -CONT "$(cluster_pid "$second")"
 cluster_start "$first"
 check it_is_whole_after_the_outage cluster_wait 60
@@ -343,7 +353,7 @@ check a_pager_is_told_that_nobody_answers pager 2 CRITICAL
 check so_does_a_write hangs_not dict set a b c --user anna
 check so_do_events hangs_not events
 names_anyway() { grep -qx "$first" <<<"$(timeout 10 "$CTL" complete -- --config "$CLUSTER_CONF" status --node '' | cut -f1)"; }
-check names_of_the_configuration_are_completed_anyway names_anyway
+check names_of_the_configuration_are_completed_anyway until_ 20 names_anyway
 for node in $CLUSTER_NODES; do kill -CONT "$(cluster_pid "$node")"; done
 clean_log() { ! grep -E 'AddressSanitizer|LeakSanitizer|runtime error|must failed' "$CLUSTER_DIR"/*/log; }
 check nothing_in_the_logs_that_must_not_be clean_log

@@ -53,9 +53,10 @@ flagged() { # the hint's two commands
     return 1
 }
 check a_flag_set_in_the_site_that_is_left_is_seen flagged
+unused() { ! grep -lzF "$1" /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null; }
 ends_all() {
     local dir=${end%/end}
     "$end" || return 1
-    [[ ! -e $dir ]] && ! grep -lzF "$dir" /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null
+    [[ ! -e $dir ]] && until_ 5 unused "$dir" # the children of Dovecot end after their master
 }
 check what_ends_it_leaves_nothing ends_all

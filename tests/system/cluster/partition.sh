@@ -25,8 +25,9 @@ cluster_start $CLUSTER_NODES
 check the_cluster_is_whole_over_its_links cluster_wait 30
 check a_user_is_there cluster_user alice mail
 
-set_at() { cluster_ctl dict set prefs "$1" "$2" --user alice --node "$3" --timeout 8s; }
-get_at() { [[ $(cluster_ctl dict get prefs "$1" --user alice --node "$2" --timeout 8s) == "$3" ]]; }
+patient=(--timeout "$((8 * MQ_PATIENCE))s")
+set_at() { cluster_ctl dict set prefs "$1" "$2" --user alice --node "$3" "${patient[@]}"; }
+get_at() { [[ $(cluster_ctl dict get prefs "$1" --user alice --node "$2" "${patient[@]}") == "$3" ]]; }
 others() { local n; for n in $CLUSTER_NODES; do [[ $n == "$1" ]] || echo "$n"; done; }
 no_quorum_here() { cluster_ctl status --node "$1" --timeout 8s >"$MQ_TMP/st" 2>&1; cat "$MQ_TMP/st"; grep -qi 'no quorum' "$MQ_TMP/st"; }
 refuses_or_unknown() { ! cluster_ctl dict set prefs lost x --user alice --node "$1" --timeout 3s; }
@@ -72,7 +73,14 @@ for i in {1..8}; do
     sleep 0.5
 done
 check a_flapping_node_leaves_a_whole_cluster cluster_wait 30
-check and_all_copies_are_equal cluster_ctl verify --deep
+# The asked node may still dial a peer. Only the codes for silent replicas lead to another try.
+all_answer() {
+    cluster_ctl verify --deep
+    verdict=$?
+    [[ $verdict -ne 10 && $verdict -ne 12 ]]
+}
+all_equal() { until_ 20 all_answer && [[ $verdict -eq 0 ]]; }
+check and_all_copies_are_equal all_equal
 
 # ---- a firewall forgets its connections, then a machine loses power: no FIN or RST arrives ----
 inbound() { # NODE: established connections that others made to it

@@ -46,7 +46,7 @@ cluster_init "$MQ_TMP" three || exit 1
 cluster_set all raft 'checkpoint_interval = 10m'
 # shellcheck disable=SC2086
 cluster_start $CLUSTER_NODES
-check a_cluster cluster_wait 30
+check a_cluster cluster_wait 30 home
 ((SUITE_FAILED == 0)) || exit 1
 check it_takes_writes cluster_ctl dict set prefs before 1
 check a_command_that_no_node_can_apply_has_no_known_outcome \

@@ -11,6 +11,8 @@ export ASAN_OPTIONS=detect_leaks=1
 suite_begin smoke cluster_cleanup
 
 ctl() { cluster_ctl "$@"; }
+# This write may have to wait for the start of a node, and for an election.
+writes() { ctl dict set prefs "$@" --user alice --timeout "$((10 * MQ_PATIENCE))s"; }
 reads() { [[ $(ctl dict get "$1" "$2" --user "$3" --node "$4") == "$5" ]]; }
 # refused NODE MESSAGE_ID [CODE]: starting it once more is refused with that id and exit code.
 refused() {
@@ -44,9 +46,9 @@ check an_unknown_user_is_refused unknown_user
 # ---- a leader is killed ----
 leader=$(cluster_leader mail)
 cluster_kill "$leader"
-check a_write_is_applied_while_the_old_leader_is_dead ctl dict set prefs second two --user alice
+check a_write_is_applied_while_the_old_leader_is_dead writes second two
 cluster_start "$leader"
-check it_comes_back cluster_wait 30
+check it_comes_back cluster_wait 30 home # a later move home would race with the switchover
 check it_has_what_it_missed reads prefs second alice "$leader" two
 check all_copies_are_equal ctl verify --deep
 
@@ -71,7 +73,8 @@ reload() {
         kill -HUP "$(cluster_pid "$first")"
         for _ in $(seq $((50 * MQ_PATIENCE))); do [[ $(grep -c 'event=tls.reloaded' "$CLUSTER_DIR/$first/log") -eq $i ]] && break; sleep 0.1; done
     done
-    [[ $(grep -c 'event=tls.reloaded' "$CLUSTER_DIR/$first/log") -eq 3 ]] && ctl shards --node "$first" &&
+    [[ $(grep -c 'event=tls.reloaded' "$CLUSTER_DIR/$first/log") -eq 3 ]] &&
+        until_ 20 ctl shards --node "$first" &&
         [[ $(grep -c 'event=peer.disconnected' "$CLUSTER_DIR/$first/log") -eq $before ]]
 }
 check certificates_are_reloaded_and_nobody_is_dropped reload
@@ -80,7 +83,7 @@ check certificates_are_reloaded_and_nobody_is_dropped reload
 check a_second_process_on_a_data_directory_is_refused refused "$first" MQ-DATA-LOCKED 75
 stops() { cluster_stop "$first" && grep -q 'event=node.stopped code=0' <<<"$(tail -n 1 "$CLUSTER_DIR/$first/log")"; }
 check a_clean_stop_ends_with_0 stops
-check the_others_serve_on ctl dict set prefs third three --user alice --node "$second"
+check the_others_serve_on writes third three --node "$second"
 cp -a "$CLUSTER_DIR/$first/data" "$CLUSTER_DIR/$first/original"
 rm -rf "$CLUSTER_DIR/$first/data"
 cp -a "$CLUSTER_DIR/$first/original" "$CLUSTER_DIR/$first/data"
@@ -98,7 +101,7 @@ rm -rf "$CLUSTER_DIR/$first/data"
 cluster_start "$first"
 replaced() { local i; for i in $(seq $((100 * MQ_PATIENCE))); do grep -q 'message=MQ-BOOTSTRAP-REPLACED' "$CLUSTER_DIR/$first/log" && return 0; sleep 0.1; done; return 1; }
 check I1_a_replaced_disk_does_not_found replaced
-check and_the_others_go_on ctl dict set prefs fourth four --user alice --node "$second"
+check and_the_others_go_on writes fourth four --node "$second"
 cluster_stop "$first"
 
 # ---- configuration ----

@@ -149,7 +149,8 @@ only_silence_is_found() {
         ([.data.rows[] | select(.node | startswith("sh")) | .ok] | length == 6 and all)' "$MQ_TMP/said" >/dev/null
 }
 check what_is_left_is_verified_and_nothing_named_that_is_only_silent until_ 20 only_silence_is_found --timeout 5s
-check so_it_is_from_every_pair until_ 20 only_silence_is_found --deep --timeout 5s
+check so_it_is_from_every_pair until_ 20 only_silence_is_found --deep \
+    --timeout "$((5 * ${MQ_PATIENCE:-1}))s"
 cluster_kill wit1
 check without_a_majority_it_says_so says 20 12 sh1 status -- '^RED NO_QUORUM .*sh1 hears 2 of 5 nodes \(sh1 sh2\), which is no majority. It has not heard bj1 bj2 wit1 since' \
     'bring back ANY 1 of bj1 bj2 wit1'

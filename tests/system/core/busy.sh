@@ -59,12 +59,13 @@ children+=("$ledger" $!)
 sleep 3
 cluster_kill "$victim" || exit 1
 rm -rf "$CLUSTER_DIR/$victim/data/shards"
+earlier=$(copies) # a follower that stood still during the filling has needed these
 began=$(now_ms)
 cluster_start "$victim"
 until_ 50 level || complain "$victim is not level after 50 s: $(cluster_missing_ '')"
 took=$(($(now_ms) - began))
 kill -0 "$ledger" 2>/dev/null || complain "the load ended before $victim was level"
-copies=$(copies)
+copies=$(($(copies) - earlier))
 echo "$victim lost its stores: level after $took ms and $copies copies"
 [[ $copies -ge 1 && $copies -le 2 ]] || complain "$victim needed $copies copies"
 [[ -n $MQ_FULL ]] || kill -TERM "${children[@]}"

@@ -36,18 +36,31 @@ cluster_set all storage 'reserve_bytes = 16MB'
 cluster_start $CLUSTER_NODES
 check the_cluster_is_whole cluster_wait 30
 for user in u1 u2; do check "$user" cluster_user "$user" mail; done
-set_it() { cluster_ctl dict set prefs "$1" "$2" --user u1 --timeout 5s; }
-get_it() { [[ $(cluster_ctl dict get prefs "$1" --user u1 --timeout 5s) == "$2" ]]; }
+as_u1=(--user u1 --timeout "$((5 * MQ_PATIENCE))s")
+set_it() { cluster_ctl dict set prefs "$1" "$2" "${as_u1[@]}"; }
+get_it() { [[ $(cluster_ctl dict get prefs "$1" "${as_u1[@]}") == "$2" ]]; }
 check a_write set_it before one
 free_mb() { df -Pm "$DISK" | awk 'NR == 2 { print $4 }'; }
 
 # ---- below the reserve: refused before anything exists ----
 leave() { local mb=$(($(free_mb) - $1)); [[ $mb -le 0 ]] || dd if=/dev/zero of="$DISK/ballast.$1" bs=1M count="$mb" status=none; free_mb; }
 leave 100 >/dev/null
-refused_full() { cluster_ctl dict set prefs full two --user u1 --timeout 5s >"$MQ_TMP/full" 2>&1 && return 1; cat "$MQ_TMP/full"; grep -qE 'NO_SPACE|no space' "$MQ_TMP/full"; }
+# A write succeeds until the node has noticed the lack of space. So each try has its own key.
+attempt=0
+refused_full() {
+    attempt=$((attempt + 1))
+    ends 20 set_it "full$attempt" two >"$MQ_TMP/full" 2>&1 || { cat "$MQ_TMP/full"; return 1; }
+    cat "$MQ_TMP/full"
+    grep -qE 'NO_SPACE|no space' "$MQ_TMP/full"
+}
+is_absent() {
+    cluster_ctl dict get prefs "$1" "${as_u1[@]}" >"$MQ_TMP/absent" 2>&1
+    cat "$MQ_TMP/absent"
+    grep -q "NOT_FOUND: entry $1 " "$MQ_TMP/absent"
+}
 check below_the_reserve_a_write_is_refused_with_the_reason until_ 20 refused_full
 check reads_go_on get_it before one
-check what_was_refused_is_not_there bash -c '! '"$(declare -f cluster_ctl); CLUSTER_BIN=$CLUSTER_BIN CLUSTER_CONF=$CLUSTER_CONF"'; cluster_ctl dict get prefs full --user u1 --timeout 5s'
+check what_was_refused_is_not_there is_absent "full$attempt"
 rm -f "$DISK"/ballast.*
 check it_resumes_when_there_is_space until_ 20 set_it after three
 check and_reads_it get_it after three

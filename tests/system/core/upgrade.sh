@@ -23,10 +23,14 @@ fail() {
 
 # ---- what the next release changes ----
 
-# said NODE COMMAND REFUSAL: so it answers the new command, and an increment of what is not there.
-said() {
+# This fails only if an outcome is unknown or no session opens, as when the lead moves home.
+answers() { # NODE
     "$BUILD/next_level" --node "$(cluster_address "$1")" --ca "$CLUSTER_CA" --cert "$CLUSTER_CERT" \
         --key "$CLUSTER_KEY" --user anna >"$DIR/said" 2>&1
+}
+# said NODE COMMAND REFUSAL: so it answers the new command, and an increment of what is not there.
+said() {
+    until_ 20 answers "$1"
     [[ $(sed -n 1p "$DIR/said") == $2* && $(sed -n 2p "$DIR/said") == $3* ]] ||
         fail "$1 answers: $(cat "$DIR/said")"
 }
@@ -73,6 +77,8 @@ status_says() {
 }
 raise() {
     local hash
+    # If the lead moves during the change, its outcome is unknown.
+    cluster_wait 60 home || fail 'the leaders do not move home'
     until_ 20 status_says "config set $KEY 1000 --plan" || fail 'status does not ask to raise it'
     hash=$(cluster_ctl config set $KEY 1000 --plan -o json | jq -r .data.hash)
     cluster_ctl config set $KEY 1000 --apply "$hash" --reason proof >"$DIR/set" 2>&1 ||

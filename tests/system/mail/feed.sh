@@ -343,12 +343,12 @@ public_namespace() {
         bad "no public mailbox"
     fi
     # Once what is under way has ended, four sweeps in a row (each logs a line) visit nobody.
-    for ((i = 0; i < 200; i++)); do
+    for ((i = 0; i < 200 * MQ_PATIENCE; i++)); do
         visits=$(grep -o 'event=feed.status .* visits=[0-9]*' "$D/feed-first.log" | sed 's/.* visits=//' | tail -n 5)
         [[ $(uniq <<<"$visits" | wc -l) -gt 1 ]] || break
         sleep 0.1
     done
-    if [[ $i -lt 200 ]]; then ok "at rest nobody is visited because of it"; else bad "users are visited at rest:" $visits; fi
+    if [[ $i -lt $((200 * MQ_PATIENCE)) ]]; then ok "at rest nobody is visited because of it"; else bad "users are visited at rest:" $visits; fi
 }
 
 hints() {
@@ -378,6 +378,8 @@ hints_for_nothing() {
     stop "$feed"
     port=$(dovecot_free_port)
     HINTS=127.0.0.1:$port SWEEP_CPU=10 SWEEP=2s start_feed flooded
+    # The flood connects only once, so the feed must listen by then.
+    until_ 30 grep -qs event=feed.started "$D/feed-flooded.log" || bad "the feed does not start"
     same "before hints for nothing" 30
     status_() { grep event=feed.status "$D/feed-flooded.log" | tail -n 1 | sed -n "s/.* $1=\([0-9]*\).*/\1/p"; }
     from=${EPOCHREALTIME/./} begin=$(status_ all_cpu_ms)
@@ -413,7 +415,7 @@ once() {
     stop "$feed"
     message carl once | dovecot_adm save -u carl -m INBOX
     SWEEP=1s config "$D/once.ini" once
-    if timeout 60 "$BIN" --once "$D/once.ini" >>"$D/feed-once.log" 2>&1; then ok "--once ends with 0"; else bad "--once: $?"; fi
+    if timeout $((60 * MQ_PATIENCE)) "$BIN" --once "$D/once.ini" >>"$D/feed-once.log" 2>&1; then ok "--once ends with 0"; else bad "--once: $?"; fi
     FEED_IS_GONE=yes same "what --once leaves behind is complete" 3
 }
 
@@ -509,7 +511,9 @@ unmounted() {
     message carl lost | dovecot_adm save -u carl -m INBOX
     "$FAKE" touch "$D/sock" carl
     logged "it stays so with mail in the new INBOX" 'event=feed.visit_failed user=carl failures=3'
-    if [[ $(model | grep -c '^msg.carl') -ge $((messages + 1)) ]]; then ok "what was there is kept, and what is new is reported"; else bad "carl's mail: $(model | grep -c '^msg.carl') of $messages"; fi
+    # The third visit may have begun before the message was saved.
+    carl_has_all() { [[ $(model | grep -c '^msg.carl') -ge $((messages + 1)) ]]; }
+    if until_ 30 carl_has_all; then ok "what was there is kept, and what is new is reported"; else bad "carl's mail: $(model | grep -c '^msg.carl') of $messages"; fi
     until_ 30 mounted "$mail" || bad "carl's mail can't be put back"
     same "when it is back" 60
     stop "$feed"
@@ -537,6 +541,7 @@ unassigned() {
     start_feed partly
     local i
     for i in $(seq $((100 * MQ_PATIENCE))); do grep -q 'event=feed.status sweep=4' "$D/feed-partly.log" && break; sleep 0.1; done
+    until_ 10 grep -q 'unassigned=4' "$D/feed-partly.log" # sweeps do not wait for the visits
     if [[ $(grep -c 'event=feed.user_unassigned user=bo' "$D/feed-partly.log") -eq 1 ]] && grep -q 'unassigned=4' "$D/feed-partly.log"; then
         ok "users of no shard are named once and counted"
     else

@@ -81,7 +81,7 @@ random_ops() {
 cluster_init "$MQ_TMP" three || bad "no cluster"
 # shellcheck disable=SC2086 # names, parted by blanks
 cluster_start $CLUSTER_NODES
-cluster_wait 30 || bad "the cluster does not start"
+cluster_wait 30 home || bad "the cluster does not start"
 cluster_users_by_hand >/dev/null || bad "the rules for users"
 chmod 755 "$D"
 dovecot_start "$D/d" || bad "Dovecot does not start"

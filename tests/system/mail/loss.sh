@@ -114,7 +114,7 @@ report_equals_truth() { # NODE
 cluster_init "$MQ_TMP" five || bad "no cluster"
 # shellcheck disable=SC2086 # names, parted by blanks
 cluster_start $CLUSTER_NODES
-cluster_wait 30 || bad "the cluster does not start"
+cluster_wait 30 home || bad "the cluster does not start"
 cluster_users_by_hand >/dev/null || bad "the rules for users"
 chmod 755 "$D"
 for site in beijing shanghai; do
@@ -155,9 +155,14 @@ ok "and goes when the user has one"
 
 # ---- what each site knows of the other, and what would be lost -----------------------------------
 
-until_ok 30 "the loss report after the first copies" report_equals_truth bj1
+# A feed may report an empty mailbox after all messages.
+all_is_reported() {
+    report_equals_truth bj1 || return 1
+    jq -c '.data | {nothing, users: [.users[].user], totals}' "$D/report.json"
+    jq -e '.data.nothing == false and ([.data.users[].user] | sort) == ["bo", "dora", "emil"] and .data.totals.mailboxes == 9' "$D/report.json"
+}
+until_ok 30 "the loss report after the first copies, with users and mailboxes" all_is_reported
 [[ $(wc -l <"$D/truth") -eq 24 ]] || bad "three users with eight messages each are not copied"
-jq -e '.data.nothing == false and ([.data.users[].user] | sort) == ["bo", "dora", "emil"] and .data.totals.mailboxes == 9' "$D/report.json" >/dev/null || bad "users and mailboxes"
 ok "24 messages, 9 mailboxes and 3 users exist in Beijing only, as the stores say"
 nothing_in_shanghai() { ctl_json report lost-site shanghai | jq -e '.data.nothing and .data.unproved == ["users-unreported", "no-queue"] and .data.totals.messages_held_there == 16 and (.data.windows[] | select(.at_lost_site) | .reported_up_to != null)'; }
 until_ok 20 "nothing would be lost with Shanghai" nothing_in_shanghai

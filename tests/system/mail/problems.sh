@@ -76,6 +76,8 @@ printf 'Subject: two\n\ntext\n' | dovecot_adm save -u anna -m INBOX
 MAILDIR=$D/d/home
 printf 'Subject: two\n\ntext\n' >"$MAILDIR/bo/Maildir/new/1700000000.M1P1.two" && chmod 644 "$MAILDIR/bo/Maildir/new/1700000000.M1P1.two"
 named 60 'a locked mailbox, with its holder' sh1 "MQ-FEED-USER-STUCK.*bo.*$HOLDER" 10
+# A sweep that hangs at bo's lock can delay anna's report. The lock is still held here.
+for tries in $(seq $((100 * MQ_PATIENCE))); do if there anna 2; then break; fi; sleep 0.2; done
 there anna 2 || fail 'anna waits for bo'
 kill "$HOLDER"
 for tries in $(seq $((200 * MQ_PATIENCE))); do grep -q MQ-FEED-USER-STUCK <<<"$(cluster_ctl --node sh1 status 2>/dev/null)" || break; sleep 0.2; done

@@ -143,7 +143,7 @@ postqueue "\$@" >$D/all.\$\$; size=\$(stat -c %s $D/all.\$\$); head -c \$((size 
 case \$((RANDOM % 3)) in 0) exit 0 ;; 1) exit 1 ;; 2) kill -9 \$\$ ;; esac
 WRAPPER
 chmod 755 "$D/postqueue"
-cluster_wait 30 || bad "the cluster does not start"
+cluster_wait 30 home || bad "the cluster does not start"
 cluster_users_by_hand >/dev/null || bad "the rules for users"
 start_feed
 for ((i = 0; i < 100 * MQ_PATIENCE; i++)); do grep -q MQ-FEED-QUEUE-UNASSIGNED "$D/feed.log" && break; sleep 0.1; done
@@ -199,6 +199,7 @@ unexplained=$(cluster_ctl queue list -o json | jq -r '[.data.queues[].unexplaine
 [[ $unexplained -eq $(grep ' unknown$' "$D/ended" | cut -d' ' -f1 | sort -u | wc -l) ]] || bad "$unexplained items are called unexplained"
 [[ -s $D/cuts ]] || bad "postqueue was never cut"
 [[ $(wc -l <"$D/truth") -gt 0 && $(wc -l <"$D/ended") -gt 0 ]] || bad "nothing was compared"
+cluster_wait 60 || bad "the killed leader does not come back"
 cluster_ctl verify --deep >"$D/verify" 2>&1 || { cat "$D/verify"; bad "verify --deep"; }
 kill "$feed" && wait "$feed"
 grep -q 'event=feed.stopped code=0' "$D/feed.log" || bad "the feed does not stop cleanly"

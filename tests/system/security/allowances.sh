@@ -22,7 +22,7 @@ greedy() { # NAME OPTIONS...
 cluster_init "$MQ_TMP" three || exit 1
 # shellcheck disable=SC2086 # a list of names
 cluster_start $CLUSTER_NODES
-cluster_wait 60 || exit 1
+cluster_wait 60 home || exit 1
 # shellcheck disable=SC2086 # a list of names
 nodes=$(cluster_address $CLUSTER_NODES)
 host mx9

@@ -17,7 +17,7 @@ read -r first second third <<<"$CLUSTER_NODES"
 cluster_set "$first" limits 'connections_max = 40'
 # shellcheck disable=SC2086 # a list of names
 cluster_start $CLUSTER_NODES
-check the_cluster_is_whole cluster_wait 30
+check the_cluster_is_whole cluster_wait 30 home
 check a_user_is_there cluster_user alice mail
 id=$(sed -n 's/^id = //p' "$CLUSTER_CONF")
 address=$(cluster_address "$first")
@@ -80,7 +80,10 @@ cluster_free_port || exit 1
 "$TOOLS/linkproxy" --control "$MQ_TMP/control" --delay 40 "far=$CLUSTER_PORT:${address/:/:}" >"$MQ_TMP/proxy.log" 2>&1 &
 CLUSTER_PROXY=$!
 far=127.0.0.1:$CLUSTER_PORT
-gets_in() { "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" --node "$1" --timeout 4s dict set prefs key "$RANDOM" --user alice; }
+gets_in() {
+    "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" --node "$1" \
+        --timeout "$((4 * ${MQ_PATIENCE:-1}))s" dict set prefs key "$RANDOM" --user alice
+}
 crowd reconnect 400 6 "$strangers"
 check strangers_who_come_again_and_again_do_not_stop_it serves
 check nor_keep_out_an_administrator_who_is_40_ms_away until_ 4 gets_in "$far"
@@ -88,10 +91,11 @@ crowded() { "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" --node "$first" s
 check and_it_keeps_its_peers keeps_peers
 wait "$CROWD"
 "$CLUSTER_BIN/clusterctl" cert issue operator vera --role viewer --ca "$CLUSTER_DIR/ca" --out "$MQ_TMP/vera" >/dev/null 2>&1
-crowd idle 60 5 "$MQ_TMP/vera/vera"
+crowd idle 60 120 "$MQ_TMP/vera/vera" # the crowd must outlast the deadlines of three checks
 check a_viewer_who_takes_every_place_keeps_out_no_administrator gets_in "$far"
 check nor_one_at_the_unix_socket gets_in "unix:$CLUSTER_DIR/$first/sock"
 check status_names_who_takes_the_places until_ 4 crowded 'CROWDED.*vera'
+kill "$CROWD"
 wait "$CROWD"
 check a_megabyte_is_there_to_be_read hostile largest-command
 crowd greedy 30 5 "$strangers"

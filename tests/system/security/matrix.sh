@@ -13,7 +13,7 @@ certificate() { "$CLUSTER_BIN/clusterctl" cert issue "$@" --ca "$CLUSTER_DIR/ca"
 cluster_init "$MQ_TMP" three || fail 'no cluster'
 # shellcheck disable=SC2086 # a list of names
 cluster_start $CLUSTER_NODES
-cluster_wait 30 || fail 'the cluster does not start'
+cluster_wait 30 home || fail 'the cluster does not start'
 cluster_user anna mail || fail 'no user'
 certificate host mx1 --site beijing --store store1
 for role in viewer operator admin; do certificate operator "$role" --role "$role"; done

@@ -66,6 +66,7 @@ administrator() { cluster_ctl --node "$1" --timeout 4s user show alice; }
 feed_in() { grep -q 'event=feed.connected' "$MQ_TMP/feed.log"; }
 feed() {
     local pid
+    : >"$MQ_TMP/feed.log" # the first look must not find the line of the last round
     "$CLUSTER_BIN/mailfeed" "$MQ_TMP/feed.conf" >"$MQ_TMP/feed.log" 2>&1 </dev/null &
     pid=$!
     took feed_in

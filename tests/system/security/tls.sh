@@ -72,7 +72,7 @@ make() {
         -startdate "${from}000000Z" -enddate "$to"
 }
 both=clientAuth,serverAuth admin='mq://operator/eve?role=admin'
-soon=$(date -d '+10 days' +%Y%m%d)
+soon=$(date -u -d '+228 hours' +%Y%m%d%H%M%SZ) # nine days and a half
 certificates() {
     make good "$admin" 20200101 20450101 "$both" "$CLUSTER_DIR/ca" &&
         make soon "$admin" 20200101 "$soon" "$both" "$CLUSTER_DIR/ca" &&
@@ -105,10 +105,10 @@ client() {
     [[ -z $certificate ]] || own=(-cert "$C/$certificate.crt" -key "$C/$certificate.key")
     timeout "$patience" openssl s_client -connect "$address" -CAfile "$CLUSTER_CA" -no_ign_eof "${own[@]}" "$@" < <(exec sleep 7)
 }
-# s_client asks for new keys at each line "K".
+# s_client asks for new keys at each line "K". Lines that wait in the pipe count as one.
 changes_keys() {
     timeout "$patience" openssl s_client -connect "$address" -CAfile "$CLUSTER_CA" -cert "$C/good.crt" -key "$C/good.key" "$@" \
-        < <(for _ in {1..100}; do echo K; sleep 0.02; done; exec sleep 7)
+        < <(for _ in {1..350}; do echo K || exit; sleep 0.02; done; exec sleep 7)
 }
 refusals() { sed -n 's/.*event=connection.refused .*refused_total=\([0-9]*\).*/\1/p' "$log" | tail -n 1; }
 
@@ -165,26 +165,38 @@ check the_node_serves_after_all_of_them serves_after_them
 
 # ---- what TLS 1.3 could be talked into ----
 
+# handshake FILE OPTIONS...: a good client writes to FILE what it sees. On a busy machine 2 s can
+# end before the handshake does. A second client then gets more time.
+handshake() {
+    local file=$1 patience
+    shift
+    for patience in 2 7; do
+        # shellcheck disable=SC2086
+        client good $speak "$@" | tee "$file"
+        ! grep -q 'Verification: OK' "$file" || break
+    done
+}
 no_session() { # nothing to resume: a second connection is a whole handshake again, with the certificate
-    local patience=2
-    # shellcheck disable=SC2086
-    client good $speak -sess_out "$C/session" | tee "$MQ_TMP/session"
+    handshake "$MQ_TMP/session" -sess_out "$C/session"
     grep -q 'Verification: OK' "$MQ_TMP/session" && ! grep -q 'Post-Handshake New Session Ticket' "$MQ_TMP/session" && [[ ! -s $C/session ]]
 }
 check a_session_cannot_be_taken_along no_session
 
 # A ticket and a promise of early data from a server of our own, with a certificate of the cluster.
 early_data() {
-    local port
+    local port seconds
     cluster_free_port || return 1
     port=$CLUSTER_PORT
     openssl s_server -accept "127.0.0.1:$port" -cert "$C/new-node.crt" -key "$C/new-node.key" -CAfile "$CLUSTER_CA" \
         -alpn mailquorum-client/1 -early_data -max_early_data 16384 -quiet >"$MQ_TMP/server" 2>&1 </dev/zero &
     server=$!
     for _ in $(seq $((50 * MQ_PATIENCE))); do (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null && break; sleep 0.1; done
-    # shellcheck disable=SC2086
-    timeout 3 openssl s_client -connect "127.0.0.1:$port" -CAfile "$CLUSTER_CA" $speak -sess_out "$C/early-session" -ign_eof \
-        </dev/null >/dev/null 2>&1
+    for seconds in 3 10; do
+        # shellcheck disable=SC2086
+        timeout "$seconds" openssl s_client -connect "127.0.0.1:$port" -CAfile "$CLUSTER_CA" \
+            $speak -sess_out "$C/early-session" -ign_eof </dev/null >/dev/null 2>&1
+        [[ ! -s $C/early-session ]] || break
+    done
     kill "$server"
     wait "$server" 2>/dev/null
     server=''
@@ -213,10 +225,11 @@ check three_hundred_changes_of_keys_do_no_harm changes_keys
 # ---- bytes that are no TLS, or too much of it ----
 
 # raw PRINTF-FORMAT: sends these bytes and nothing more. The exit code is 124 if the node keeps the
-# connection for 7 s.
+# connection for 7 s times $MQ_PATIENCE.
 # shellcheck disable=SC2059
 raw() {
-    timeout 7 bash -c 'exec 3<>/dev/tcp/${0%:*}/${0##*:} || exit 1; printf "$1" >&3; cat <&3 | head -c 4096 | od -c | head -n 3' \
+    timeout $((7 * MQ_PATIENCE)) \
+        bash -c 'exec 3<>/dev/tcp/${0%:*}/${0##*:} || exit 1; printf "$1" >&3; cat <&3 | head -c 4096 | od -c | head -n 3' \
         "$address" "$1"
 }
 check plain_HTTP refused 'http request' raw 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'
@@ -226,6 +239,9 @@ zeros() { printf '\\x00%.0s' $(seq "$1"); }
 check a_greeting_longer_than_any refused 'excessive message size' raw "\x16\x03\x01\x01\x00\x01\xff\xff\xff\x03\x03$(zeros 250)"
 check SSL_2 refused 'names no protocol|unsupported protocol|version' raw "\x80\x2e\x01\x00\x02\x00\x15\x00\x00\x00\x10$(zeros 37)"
 check half_a_handshake refused 'no handshake within' raw '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03'
+
+# logged_after LINES PATTERN: the node's log has a matching line after its first LINES lines.
+logged_after() { tail -n +$(($1 + 1)) "$log" | grep -E "$2"; }
 
 # Many clients begin a handshake and do not continue. The node keeps them until the handshake
 # timeout, and still lets other clients in.
@@ -241,9 +257,9 @@ half_open() {
     [[ $i -eq 400 ]] && serves && [[ $(cluster_missing_ '') == nothing ]]
     local ok=$?
     sleep 6
+    until_ 5 logged_after "$lines" 'connection.refused .*(no handshake within|too many)' || ok=1
     for fd in "${fds[@]}"; do exec {fd}>&-; done 2>/dev/null
-    tail -n +$((lines + 1)) "$log" | grep -m 1 -E 'connection.refused .*(no handshake within|too many)' && return "$ok"
-    return 1
+    return "$ok"
 }
 check four_hundred_half_open_connections_keep_nobody_out half_open
 
@@ -300,9 +316,7 @@ no_peer_lost() {
 }
 check a_new_certificate_is_and_no_peer_is_lost no_peer_lost
 shows_it() {
-    local patience=${MQ_PATIENCE:-1}
-    # shellcheck disable=SC2086
-    client good $speak >"$MQ_TMP/shown"
+    handshake "$MQ_TMP/shown"
     openssl x509 -in "$MQ_TMP/shown" -noout -serial >"$MQ_TMP/serial" && cat "$MQ_TMP/serial" &&
         [[ $(<"$MQ_TMP/serial") == "$(openssl x509 -in "$C/new-node.crt" -noout -serial)" ]]
 }
@@ -355,15 +369,19 @@ ends_with_its_certificate() {
     end=$(date -u -d "+$((6 * ${MQ_PATIENCE:-1})) seconds" +%Y%m%d%H%M%SZ)
     make brief 'mq://operator/brief?role=admin' 20200101 "$end" "$both" "$CLUSTER_DIR/ca" && stay brief || return 1
     for i in $(seq $((50 * MQ_PATIENCE))); do grep -q connected "$MQ_TMP/stay.brief" && break; sleep 0.1; done
-    wait "${stays[-1]}" && grep 'event=connection.refused .*the certificate of operator brief has expired' "$log"
+    wait "${stays[-1]}" || return 1
+    # The node closes the connection first, and logs the reason afterwards.
+    until_ 5 grep 'event=connection.refused .*the certificate of operator brief has expired' "$log"
 }
 forty_reloads() {
     local i
+    stay good
+    until_ 10 grep -q connected "$MQ_TMP/stay.good" || return 1
     for ((i = 0; i < 40; i++)); do
         hup 'tls.reloaded' >/dev/null || { echo "reload $i"; return 1; }
         stay good
     done
-    wait "${stays[0]}" && serves # its certificates are 40 reloads old
+    wait "${stays[-41]}" && serves # its certificates are 40 reloads old
 }
 revoke_beside_a_broken_certificate() {
     local i
@@ -380,8 +398,9 @@ check forty_reloads_are_taken_over_and_the_oldest_connections_end forty_reloads
 check a_certificate_is_revoked_though_the_new_one_of_the_node_is_broken revoke_beside_a_broken_certificate
 # shellcheck disable=SC2086
 check and_its_owner_not_let_in_again refused 'operator trudy .* is revoked' client thief $speak
-check status_names_the_node_with_the_broken_certificate status_says
-repaired() { reload new-node 'tls.reloaded' && ! status_says; }
+check status_names_the_node_with_the_broken_certificate until_ 10 status_says
+status_says_not() { ! status_says; }
+repaired() { reload new-node 'tls.reloaded' && until_ 10 status_says_not; }
 check until_it_is_repaired repaired
 kill "${stays[@]}" 2>/dev/null
 

@@ -12,7 +12,7 @@ cluster_init "$MQ_TMP" witness || exit 1
 cluster_set all raft 'segment_bytes = 4MB'
 # shellcheck disable=SC2086 # a list of names
 cluster_start $CLUSTER_NODES
-check a_cluster cluster_wait 30
+check a_cluster cluster_wait 30 home
 check a_user_is_there cluster_user anna@example.org mail
 ((SUITE_FAILED == 0)) || exit 1
 
