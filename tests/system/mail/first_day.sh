@@ -182,7 +182,7 @@ CLUSTER_NODES='bj1 sh1 wit1'
 cluster_use "$HOST/mail-prod"
 # shellcheck disable=SC2086 # a list of names
 cluster_start $CLUSTER_NODES
-cluster_ctl status --exit-when-healthy --timeout 1m >/dev/null || fail "the cluster does not found itself"
+cluster_ctl status --exit-when-healthy --timeout "${MQ_PATIENCE:-1}m" >/dev/null || fail "the cluster does not found itself"
 start_feed() {
     "$CLUSTER_BIN/mailfeed" "$HOST/mail-prod/mail-$1/mailfeed.conf" >>"$HOST/$1.log" 2>&1 </dev/null &
     FEED[$1]=$!
