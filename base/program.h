@@ -6,7 +6,7 @@
 
 #include "base/settings.h"
 
-#define PROGRAM_ROWS_MAX 10
+#define PROGRAM_ROWS_MAX 12
 
 struct program_row {
     const char *name; /* "--config FILE", "3", "SIGHUP"; NULL ends */

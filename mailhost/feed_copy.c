@@ -14,7 +14,7 @@ static bool copies(const struct feed *f)
 
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v)
 {
-    u->copy.important = user_filter_matches(&f->config.important_users, u->name);
+    u->copy.important = feed_config_is_important(&f->config, u->name);
     if (!copies(f)) {
         return;
     }

@@ -1,6 +1,5 @@
 /* mailfeed CONFIG: reads the command line and the file, runs the loop, ends with what the feed
- * says. Exit codes: 0 done; 1 with --once, when something could not be reported; 64 usage; 78
- * configuration. */
+ * says. Exit codes: 0 done; 1 when --once or configure has failed; 64 usage; 78 configuration. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,8 +10,11 @@
 #include "base/log_line.h"
 #include "base/program.h"
 #include "base/version.h"
+#include "mailhost/configure.h"
 #include "mailhost/feed.h"
 #include "proto/net/notify.h"
+
+#define CONFIG_FILE "/etc/mailquorum/mailfeed.conf"
 
 enum { EXIT_USAGE = 64, EXIT_CONFIG = 78 };
 
@@ -20,12 +22,17 @@ static const struct program program = {
     .name = "mailfeed",
     .summary = "reports what a mail server holds to a Mailquorum cluster",
     .synopsis = {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
+                 "mailfeed configure [--yes | --print | --undo] [CONFIG]",
                  "mailfeed --helper CONFIG", "mailfeed --print-config"},
     .text =
         "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
         "and reports them to the nodes of the cluster. After a restart it goes on where it "
-        "stopped. It changes no mail and no configuration of the mail server. Mail goes on when "
-        "mailfeed does not run.\n\nmailfeed is two processes. The feed talks to the network and "
+        "stopped. It can also copy the mail to another site. Mail goes on when "
+        "mailfeed does not run.\n\nTo copy mail, run mailfeed configure once as root. It shows a "
+        "file for Dovecot's conf.d, asks, writes the file, checks it, reloads Dovecot, and tries "
+        "it. With this file Dovecot tells mailfeed about each change, and keeps the copies of "
+        "deleted mail. Your own files stay as they are.\n\nmailfeed is two processes. The feed "
+        "talks to the network and "
         "has no rights. The helper runs doveadm with the rights that doveadm needs, and opens no "
         "connection. When root starts mailfeed, it starts the helper itself, and then becomes the "
         "user that [feed] user names.",
@@ -35,12 +42,17 @@ static const struct program program = {
                 {"--helper", "be the helper of the feed at standard input"},
                 {"--print-config", "print every setting with its default"},
                 {"--debug", "write more log lines"},
+                {"--yes", "configure: do not ask"},
+                {"--print", "configure: only print the settings for Dovecot"},
+                {"--undo", "configure: remove the file; kept mail stays"},
                 {"--help", "print this text"}},
     .exits = {{"0", "done"},
-              {"1", "with --once: not everything could be reported"},
+              {"1", "--once could not report everything, or configure has failed"},
               {"64", "usage"},
               {"78", "configuration"}},
-    .files = {{"/etc/mailquorum/mailfeed.conf", "the configuration"}},
+    .files = {{CONFIG_FILE, "the configuration"},
+              {"/etc/dovecot/conf.d/zz-mailquorum.conf", "the file of mailfeed configure"},
+              {"/var/lib/mailquorum-kept", "the copies of deleted mail"}},
     .see_also = {"clusterctl(1)", "mailfeed.conf(5)", "mailquorumd(8)"},
     .file_name = "mailfeed.conf",
     .file_text =
@@ -99,6 +111,37 @@ static int run(const struct feed_config *config, struct tls_context *tls, bool o
     return code;
 }
 
+static int configure(int argc, char **argv)
+{
+    static struct feed_config config;
+    enum configure_mode mode = CONFIGURE_ASK;
+    struct error e = {0};
+    const char *file = NULL;
+    for (int i = 2; i < argc; i++) {
+        if (strcmp(argv[i], "--help") == 0) {
+            return usage(stdout);
+        } else if (strcmp(argv[i], "--yes") == 0) {
+            mode = mode == CONFIGURE_ASK ? CONFIGURE_YES : mode;
+        } else if (strcmp(argv[i], "--print") == 0 && mode != CONFIGURE_UNDO) {
+            mode = CONFIGURE_PRINT;
+        } else if (strcmp(argv[i], "--undo") == 0 && mode != CONFIGURE_PRINT) {
+            mode = CONFIGURE_UNDO;
+        } else if (argv[i][0] == '-' || file != NULL) {
+            fprintf(stderr, "mailfeed: unexpected argument '%s'\n", argv[i]);
+            return usage(stderr);
+        } else {
+            file = argv[i];
+        }
+    }
+    bool loaded = feed_config_load(file != NULL ? file : CONFIG_FILE, &config, &e) == OK;
+    if (!loaded || configure_run(&config, mode, &e) != OK) {
+        fflush(stdout);
+        fprintf(stderr, "mailfeed: %s\n", e.text);
+        return loaded ? 1 : EXIT_CONFIG;
+    }
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     static struct feed_config config;
@@ -106,6 +149,9 @@ int main(int argc, char **argv)
     struct error e = {0};
     bool check = false, once = false, helper = false;
     const char *file = NULL, *socket = NULL;
+    if (argc > 1 && strcmp(argv[1], "configure") == 0) {
+        return configure(argc, argv);
+    }
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0) {
             return usage(stdout);

@@ -25,6 +25,7 @@ void store_facts_encode(const struct store_facts *f, Mq__StoreFacts *m)
     m->traits = f->traits;
     m->quota_bytes = f->quota_bytes;
     m->free_bytes = f->free_bytes;
+    m->uidl_format = f->uidl_format;
     m->separator = (uint8_t)f->separator;
     m->prefix = (char *)(uintptr_t)f->prefix;
     m->n_users = STORE_USERS;
@@ -42,6 +43,7 @@ bool store_facts_decode(const Mq__StoreFacts *m, struct store_facts *f)
     f->traits = m->traits;
     f->quota_bytes = m->quota_bytes;
     f->free_bytes = m->free_bytes;
+    f->uidl_format = m->uidl_format;
     f->separator = (char)m->separator;
     memcpy(f->prefix, m->prefix, prefix_size);
     memcpy(f->users, m->users, sizeof(f->users));

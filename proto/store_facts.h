@@ -23,13 +23,20 @@ enum store_trait {
     /* dsync leaves out a namespace with a location of its own. */
     STORE_APART = 64,
     STORE_INBOX_APART = 128,
-    STORE_DOTLESS = 256,     /* a folder's name can have no dot */
-    STORE_DOVEADM_PORT = 512 /* dsync asks for a proxy first, which it may not, and fails */
+    STORE_DOTLESS = 256,       /* a folder's name can have no dot */
+    STORE_DOVEADM_PORT = 512,  /* dsync asks for a proxy first, which it may not, and fails */
+    STORE_RETENTION = 1024,    /* the running Dovecot keeps deleted mail (mailfeed configure) */
+    STORE_DOVEADM_OPEN = 2048, /* doveadm-server listens at a TCP port */
+    STORE_MBOX = 4096,
+    STORE_NO_INDEX = 8192,        /* the indexes are in memory only */
+    STORE_PLUGIN_MISSING = 16384, /* doveadm lacks a plugin that decides how mail is stored */
+    STORE_VIRTUAL_COPIED = 32768  /* [copy] namespaces names a virtual namespace */
 };
 
 struct store_facts {
     uint32_t version, traits;
     uint64_t quota_bytes, free_bytes;
+    uint64_t uidl_format; /* a hash of pop3_uidl_format; 0: the default */
     char separator;
     char prefix[STORE_PREFIX_SIZE];
     /* Tell which users two stores do not have in common, without naming any. The hash of a name is

@@ -2,6 +2,7 @@
 #include "mailhost/base/feed_config.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <ini.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -59,9 +60,9 @@ const struct setting feed_config_table[] = {
     SETTING_CHOICE("dovecot", "mass_deletions", FEED, mass_deletions, "hold", "hold|delete",
                    "what to do when much mail disappears at once. hold: the record keeps it until "
                    "clusterctl held release. delete: it is deleted there, too"),
-    SETTING_STRING("dovecot", "hints", FEED, hints, "",
-                   "where Dovecot's event exporter may send hints: loopback address:port "
-                   "(http-post) or unix:/path; default: none"),
+    SETTING_STRING("dovecot", "hints", FEED, hints, "127.0.0.1:7412",
+                   "where Dovecot sends hints: loopback address:port, or unix:/path for Dovecot "
+                   "2.4; off: no hints. Run mailfeed configure after a change"),
     SETTING_DURATION("dovecot", "sweep_interval", FEED, sweep_interval_ms, "10s", 100, 86400000,
                      "time from the start of one look at all mailboxes to the start of the next"),
     SETTING_INTEGER("dovecot", "sweep_cpu", FEED, sweep_cpu, "10", 1, 100,
@@ -85,6 +86,10 @@ const struct setting feed_config_table[] = {
     SETTING_LIST("copy", "namespaces", FEED, copy_namespaces, "",
                  "prefixes of more namespaces to copy: PREFIX for a private one, PREFIX=USER for a "
                  "public one, which then counts as mail of this user; the same on both hosts"),
+    SETTING_DURATION("copy", "retention", FEED, retention_ms, "7d", 1000, 3650ull * 86400000,
+                     "mail that was deleted at its home stays in this store for so long"),
+    SETTING_STRING("copy", "kept_directory", FEED, kept_directory, "/var/lib/mailquorum-kept",
+                   "where this store keeps deleted mail. Run mailfeed configure after a change"),
     SETTING_LIST("copy", "important_users", FEED, important_users, "",
                  "patterns of the users whose mail is copied first"),
     SETTING_INTEGER("copy", "runs_max", FEED, copy_limits.runs, "4", 1, 64,
@@ -168,6 +173,28 @@ static enum status check_dovecot(const struct feed_config *c, struct error *e)
     return OK;
 }
 
+static bool matches(const struct setting_list *patterns, const char *user, int flags)
+{
+    for (unsigned i = 0; i < patterns->n; i++) {
+        if (fnmatch(patterns->items[i], user, flags) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Dovecot usually takes BOSS for boss, so no other spelling may pass exclude_users. */
+bool feed_config_follows(const struct feed_config *c, const char *user)
+{
+    return (c->users.n == 0 || matches(&c->users, user, 0)) &&
+           !matches(&c->exclude_users, user, FNM_CASEFOLD);
+}
+
+bool feed_config_is_important(const struct feed_config *c, const char *user)
+{
+    return matches(&c->important_users, user, 0);
+}
+
 bool feed_config_pair(struct feed_config *c, const char *to)
 {
     const char *address = address_behind_name(to);
@@ -211,6 +238,11 @@ static enum status check_namespaces(const struct feed_config *c, struct error *e
 {
     for (unsigned i = 0; i < c->copy_namespaces.n; i++) {
         const char *item = c->copy_namespaces.items[i], *owner = strchr(item, '=');
+        if (strncmp(item, KEPT_NAME, strlen(KEPT_NAME)) == 0) {
+            return error_set(e, STATUS_INVALID,
+                             "[copy] namespaces: '%s' has the kept mail, which is never copied",
+                             item);
+        }
         if (owner != NULL &&
             (owner == item || owner[1] == '\0' || !feed_config_is_public(c, owner + 1, item))) {
             return error_set(e, STATUS_INVALID,
@@ -218,6 +250,22 @@ static enum status check_namespaces(const struct feed_config *c, struct error *e
                              "each public namespace",
                              item);
         }
+    }
+    return OK;
+}
+
+/* The path goes into Dovecot's configuration, where many other characters have a meaning. */
+static enum status check_kept_directory(const struct feed_config *c, struct error *e)
+{
+    static const char plain[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/._-";
+    const char *path = c->kept_directory;
+    size_t n = strlen(path);
+    if (path[0] != '/' || path[n - 1] == '/' || strspn(path, plain) != n) {
+        return error_set(e, STATUS_INVALID,
+                         "[copy] kept_directory: '%s' must begin with /, must not end with /, and "
+                         "may have only letters, digits and / . _ -",
+                         path);
     }
     return OK;
 }
@@ -302,6 +350,9 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
     if (s != OK) {
         return s;
     }
+    if (strcmp(c->hints, "off") == 0) {
+        c->hints[0] = '\0';
+    }
     c->postfix = c->postfix_enabled == FEED_ENABLED_YES ||
                  (c->postfix_enabled == FEED_ENABLED_AUTO && has_postfix(c));
     s = check_nodes(c, e);
@@ -312,6 +363,7 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
     s = s == OK && c->postfix ? check_postfix(c, e) : s;
     s = s == OK ? check_copy(c, e) : s;
     s = s == OK ? check_namespaces(c, e) : s;
+    s = s == OK ? check_kept_directory(c, e) : s;
     s = s == OK ? check_busy_hours(c, e) : s;
     if (s == OK && c->cluster_id[0] != '\0' && !uuid_parse(c->cluster_id, &c->cluster)) {
         s = error_set(e, STATUS_INVALID, "[feed] cluster_id: not 32 hex digits");

@@ -10,6 +10,7 @@
 #include "proto/tls.h"
 
 #define FEED_PATH_MAX 512
+#define KEPT_NAME     "mailquorum..kept" /* KEPT_PREFIX without its separators */
 
 enum feed_enabled { FEED_ENABLED_AUTO, FEED_ENABLED_YES, FEED_ENABLED_NO };
 enum feed_mass_deletions { MASS_DELETIONS_HOLD, MASS_DELETIONS_DELETE };
@@ -59,8 +60,10 @@ struct feed_config {
     unsigned busy_from_minute, busy_to_minute; /* its parts, of the local day; equal: never */
     struct setting_list important_users;       /* patterns */
     struct setting_list copy_namespaces;       /* PREFIX, or PREFIX=USER */
-    struct folder_names names;                 /* no setting: the feed learns them from Dovecot */
-    struct uuid cluster;                       /* of cluster_id; zero = any */
+    uint64_t retention_ms;
+    char kept_directory[FEED_PATH_MAX]; /* has a Maildir++ USER/mail for each user */
+    struct folder_names names;          /* no setting: the feed learns them from Dovecot */
+    struct uuid cluster;                /* of cluster_id; zero = any */
     int helper; /* the socket to the process that runs doveadm, see helper.h */
 };
 
@@ -72,6 +75,10 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
  * tls_context_new(). */
 enum status feed_config_identify(struct feed_config *c, struct tls_context **out_tls,
                                  struct error *e);
+/* Do [dovecot] users and exclude_users let this user in? */
+bool feed_config_follows(const struct feed_config *c, const char *user);
+/* Does [copy] important_users name this user? */
+bool feed_config_is_important(const struct feed_config *c, const char *user);
 /* Sets the partner. to: STORE@host:port. false: it is none, and there is no partner now. */
 bool feed_config_pair(struct feed_config *c, const char *to);
 /* The prefix of the public namespace that counts as mail of this user. false: there is none. */

@@ -1,6 +1,6 @@
 /* Reads what `doveadm config -n` prints: the settings that somebody has changed. Only what
- * `clusterctl copy check` needs is taken from them. Dovecot 2.3 and 2.4 have different names for
- * most of them. Pure.
+ * `clusterctl copy check` and `mailfeed configure` need is taken from them. Dovecot 2.3 and 2.4
+ * have different names for most of them. Pure.
  *
  * A plugin counts when any protocol has it: Sieve belongs to deliveries, and ACLs to all. */
 #ifndef MQ_MAILHOST_DOVECOT_DOVECOT_SETTINGS_H
@@ -10,13 +10,23 @@
 #include "mailhost/dovecot/config_sections.h"
 #include "proto/store_facts.h"
 
+#define PLUGIN_NAME_SIZE 64u
+
 struct dovecot_settings {
     const struct setting_list *copied; /* [copy] namespaces; borrowed, may be NULL */
-    struct store_facts facts;
+    struct store_facts facts;          /* STORE_RETENTION: as far as the files tell */
     struct config_sections sections;
-    bool maildir; /* and its layout: there a dot separates folders on the disk */
+    bool maildir;             /* and its layout: there a dot separates folders on the disk */
+    bool mbox;                /* is the format of each namespace without one of its own */
+    bool inbox_format;        /* the namespace of the INBOX has a format of its own */
+    bool has_inbox, has_kept; /* these namespaces exist */
+    bool server_keeps;        /* doveadm-server has the options of our own file */
+    bool replicator;
+    /* The names of mail_plugins, with blanks between them. */
+    char plugins[CONFIG_LINE_MAX + 1], doveadm_plugins[CONFIG_LINE_MAX + 1];
+    bool doveadm_apart; /* Dovecot 2.3: the second list replaces the first one for doveadm */
     struct {
-        bool is_private, is_public, inbox, apart;
+        bool is_private, is_public, is_virtual, inbox, apart, has_format, mbox;
         char separator;
         char prefix[STORE_PREFIX_SIZE];
     } space; /* the namespace at hand */
@@ -26,5 +36,9 @@ struct dovecot_settings {
 void dovecot_settings_take(struct dovecot_settings *s, const char *line);
 /* After the last line. */
 void dovecot_settings_end(struct dovecot_settings *s);
+/* Did doveadm have a plugin before that it lacks afterwards? Then its name. */
+bool dovecot_settings_lost_plugin(const struct dovecot_settings *before,
+                                  const struct dovecot_settings *after,
+                                  char out_name[PLUGIN_NAME_SIZE]);
 
 #endif

@@ -22,6 +22,9 @@
 /* Folders with this in their names are ours (work_folder.h). They are never reported. */
 #define WORK_FOLDER "mailquorum-work-"
 #define WORK_REJOIN WORK_FOLDER "rejoin" /* stranded mail on its way (mailhost/copy/stranded.h) */
+/* The hidden namespace with deleted mail (mailhost/dovecot/own_file.h). It is never reported or
+ * copied. Dovecot lets no client make a folder with such a name. */
+#define KEPT_PREFIX "mailquorum..kept//"
 
 enum doveadm_ask {
     DOVEADM_CONFIG,     /* the settings of Dovecot's imap */

@@ -262,6 +262,18 @@ bool doveadm_server_expect(struct doveadm_server *s, const char *text)
     return false;
 }
 
+bool doveadm_server_keeps(struct doveadm_server *s)
+{
+    const char *directory = s->config->kept_directory;
+    size_t n = strlen(directory);
+    if (!doveadm_server_run(s, WORDS("mailbox path", KEPT_PREFIX "all"))) {
+        return false;
+    }
+    const char *path = doveadm_server_value(s);
+    return (path != NULL && strncmp(path, directory, n) == 0 && path[n] == '/') ||
+           doveadm_server_fail(s, DSYNC_FAILED, "Dovecot keeps no deleted mail in %s", directory);
+}
+
 const char *doveadm_server_value(struct doveadm_server *s)
 {
     return doveadm_value(s->answer, s->answer_n, &s->value_at);

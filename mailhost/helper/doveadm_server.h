@@ -36,6 +36,8 @@ bool doveadm_server_run(struct doveadm_server *s, const char *const *words);
 const char *doveadm_server_value(struct doveadm_server *s);
 /* The same for any answer, which it changes. at: 0 at first. */
 const char *doveadm_value(char *answer, size_t size, size_t *at);
+/* Does this Dovecot have the namespace KEPT_PREFIX, in [copy] kept_directory? Asks as `user`. */
+bool doveadm_server_keeps(struct doveadm_server *s);
 /* Sets `end` and `why`. Returns false. */
 bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

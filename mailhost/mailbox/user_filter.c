@@ -1,7 +1,6 @@
 /* Patterns, and a look at /etc/passwd. */
 #include "mailhost/mailbox/user_filter.h"
 
-#include <fnmatch.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
@@ -73,16 +72,6 @@ void user_filter_ready(struct user_filter *f, const struct feed_config *c, const
     }
 }
 
-bool user_filter_matches(const struct setting_list *patterns, const char *name)
-{
-    for (unsigned i = 0; i < patterns->n; i++) {
-        if (fnmatch(patterns->items[i], name, 0) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_named(const struct buffer *names, const char *name)
 {
     for (size_t at = 0; at < names->size; at += strlen((const char *)names->data + at) + 1) {
@@ -95,6 +84,5 @@ static bool is_named(const struct buffer *names, const char *name)
 
 bool user_filter_follows(const struct user_filter *f, const struct feed_config *c, const char *name)
 {
-    return (c->users.n == 0 || user_filter_matches(&c->users, name)) &&
-           !user_filter_matches(&c->exclude_users, name) && !is_named(&f->services, name);
+    return feed_config_follows(c, name) && !is_named(&f->services, name);
 }

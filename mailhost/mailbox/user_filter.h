@@ -29,6 +29,5 @@ void user_filter_setting(struct user_filter *f, const char *line);
 void user_filter_ready(struct user_filter *f, const struct feed_config *c, const char *passwd_file);
 bool user_filter_follows(const struct user_filter *f, const struct feed_config *c,
                          const char *name);
-bool user_filter_matches(const struct setting_list *patterns, const char *name);
 
 #endif

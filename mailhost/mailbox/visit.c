@@ -365,7 +365,8 @@ bool visit_maybe_own(const struct visit_world *world, const struct feed_user *u,
             return false;
         }
     }
-    if (strstr(name, WORK_FOLDER) != NULL || namespace_settings_virtual(&world->configured, name)) {
+    if (strstr(name, WORK_FOLDER) != NULL || strncmp(name, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0 ||
+        namespace_settings_virtual(&world->configured, name)) {
         return false;
     }
     bool known = u->namespaces_hash != 0 && u->namespaces_hash == world->namespaces.hash;

@@ -38,7 +38,8 @@ class Dovecot(Process):
         self.imap_port, self.pop3_port, self.lmtp_port = lab.port(), lab.port(), lab.port()
         self.dir = lab.dir / name
         self.config_file, self.users_file = self.dir / "dovecot.conf", self.dir / "users"
-        self.homes = self.dir / "home"
+        self.homes, self.kept = self.dir / "home", self.dir / "kept"
+        self.before_start = lambda: None  # a Feed runs `mailfeed configure` here
         self.users = []
         self._userdb_fields = {}
         self._passwd_time = 0
@@ -47,13 +48,17 @@ class Dovecot(Process):
     def start(self, *new_users):
         self.users += new_users
         self._write_users()
-        texts = [part(self) if callable(part) else part for part in (_base, *self.config)]
-        self.config_file.write_text("\n".join(texts) + "\n")
+        self.write_config()
+        self.before_start()
         print(f"{self.name} starts: {self.version}, {self.format}")
         # After a kill, the old pid may belong to another process, and Dovecot would not start.
         (self.dir / "run/master.pid").unlink(missing_ok=True)
         self.spawn(self.program("dovecot"), "-F", "-c", self.config_file)
         self.wait_for_port(self.imap_port)
+
+    def write_config(self):
+        texts = [part(self) if callable(part) else part for part in (_base, *self.config)]
+        self.config_file.write_text("\n".join(texts) + "\n!include_try conf.d/*.conf\n")
 
     def program(self, name):
         if self.version != versions()[0]:
@@ -255,30 +260,3 @@ sieve_script personal {
   path = ~/sieve
   active_path = ~/active.sieve
 }"""}[dovecot.version]
-
-
-def with_hints(dovecot, port):
-    """Reports each change to the mailfeed on this port."""
-    exporter = {"2.3": f"""
-  format_args = time-rfc3339
-  transport = http-post
-  transport_args = http://127.0.0.1:{port}/
-  transport_timeout = 500msec""", "2.4": f"""
-  time_format = rfc3339
-  driver = http-post
-  http_post_url = http://127.0.0.1:{port}/
-  http_client_request_absolute_timeout = 500msec"""}[dovecot.version]
-    commands = "APPEND *STORE *EXPUNGE *COPY *MOVE CLOSE CREATE RENAME DELETE SUBSCRIBE UNSUBSCRIBE"
-    changes = " OR ".join(f"cmd_name={name}" for name in commands.split())
-    return f"""
-event_exporter mailquorum {{
-  format = json{exporter}
-}}
-metric mailquorum_imap {{
-  exporter = mailquorum
-  filter = event=imap_command_finished AND ({changes})
-}}
-metric mailquorum_delivery {{
-  exporter = mailquorum
-  filter = event=mail_delivery_finished
-}}"""

@@ -1,6 +1,10 @@
-"""The mailfeed beside a Dovecot. A change of `settings` holds from its next start."""
+"""The mailfeed beside a Dovecot. A change of `settings` holds from its next start.
+
+Each start of the Dovecot runs `mailfeed configure` first.
+"""
+import shutil
+
 from lib.cluster import ini
-from lib.dovecot import with_hints
 from lib.lab import Process, run
 
 
@@ -12,7 +16,7 @@ class Feed(Process):
         self.copy_port, hints_port = self.lab.port(), self.lab.port()
         self.config_file = self.lab.dir / f"{self.name}.conf"
         self._certificate = cluster.dir / f"hosts/{self.name}.crt"
-        dovecot.config.append(lambda _: with_hints(dovecot, hints_port))
+        dovecot.before_start = self._configure_anew
         self.settings = {
             "feed.user": "daemon",
             "feed.lease_ttl": "5s",  # a feed that was killed waits so long for its old lease
@@ -25,6 +29,7 @@ class Feed(Process):
             "dovecot.sweep_interval": "2s",
             "postfix.enabled": "no",
             "copy.listen": f"127.0.0.1:{self.copy_port}",
+            "copy.kept_directory": dovecot.kept,
         }
 
     def start(self):
@@ -32,11 +37,27 @@ class Feed(Process):
             run(self.lab.build / "bin/clusterctl", "cert", "issue", "host", self.name,
                 "--site", self.site, "--store", self.site, "--ca", self.cluster.dir / "ca",
                 "--out", self._certificate.parent)
+        self._write_config()
+        self.spawn(self.lab.build / "bin/mailfeed", self.config_file)
+
+    def configure(self, *options, code=0):
+        """Runs `mailfeed configure`, and returns what it prints."""
+        __tracebackhide__ = True
+        self._write_config()
+        done = run(self.lab.build / "bin/mailfeed", "configure", *options, self.config_file,
+                   code=code)
+        return done.stdout + done.stderr
+
+    def _configure_anew(self):
+        # A test may go back from 2.4 to 2.3, which cannot read the file of 2.4.
+        shutil.rmtree(self.dovecot.dir / "conf.d", ignore_errors=True)
+        self.configure("--yes")
+
+    def _write_config(self):
         nodes = [f"{node.name}@127.0.0.1:{node.port}" for node in self.cluster.nodes_at(self.site)]
-        self.config_file.write_text(ini({"feed.nodes": " ".join(nodes),
+        self.config_file.write_text(ini({"feed.nodes": " ".join(nodes) or "none@127.0.0.1:1",
                                          "dovecot.doveadm": self.dovecot.program("doveadm"),
                                          **self.settings}))
-        self.spawn(self.lab.build / "bin/mailfeed", self.config_file)
 
     def crash(self):
         """Sends kill -9 to the feed alone. Its helper must notice that by itself."""

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "mailhost/helper/doveadm_command.h"
 #include "tests/lib/check.h"
 
 static struct feed_config config;
@@ -50,6 +51,11 @@ static void settings_for_copying_are_checked(void)
     CHECK_EQ(load("enabled = no\n[copy]\nbusy_hours = 8-18"), STATUS_INVALID);
     CHECK_EQ(load("enabled = no\n[copy]\nbusy_runs_max = 1"), STATUS_INVALID);
     CHECK_EQ(load("enabled = no\n[copy]\nnamespaces = A/=bo B/=bo"), STATUS_INVALID);
+    CHECK_EQ(load("enabled = no\n[copy]\nnamespaces = " KEPT_PREFIX), STATUS_INVALID);
+    CHECK_EQ(load("enabled = no\n[copy]\nkept_directory = kept"), STATUS_INVALID);
+    CHECK_EQ(load("enabled = no\n[copy]\nkept_directory = /srv/%u"), STATUS_INVALID);
+    CHECK_OK(load("enabled = no\n[dovecot]\nhints = off\n[copy]\nretention = 1s"));
+    CHECK(config.hints[0] == '\0' && config.retention_ms == 1000);
     CHECK_OK(load("enabled = no\n[copy]\nnamespaces = Old/ A/=bo"));
     CHECK(feed_config_is_public(&config, "bo", "A/x") &&
           !feed_config_is_public(&config, "li", "A/x"));

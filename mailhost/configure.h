@@ -1,0 +1,27 @@
+/* `mailfeed configure` puts our own file into Dovecot's conf.d (mailhost/dovecot/own_file.h). Root
+ * runs it, and it blocks. It changes no file of the administrator.
+ *
+ *   1. It reads Dovecot's settings, and refuses those beside which the file would do harm.
+ *   2. It shows the file, and asks.
+ *   3. It makes the directory for kept mail, and writes the file.
+ *   4. It reads the settings again. They must have retention, and doveadm must have lost no plugin.
+ *   5. If Dovecot runs, it reloads Dovecot. Then doveadm-server must know the kept namespace.
+ *
+ * If step 4 or 5 fails, the earlier state comes back. A second run changes and reloads nothing. */
+#ifndef MQ_MAILHOST_CONFIGURE_H
+#define MQ_MAILHOST_CONFIGURE_H
+
+#include "mailhost/base/feed_config.h"
+
+enum configure_mode {
+    CONFIGURE_ASK,   /* without a terminal it only shows the file, and fails */
+    CONFIGURE_YES,   /* it does not ask */
+    CONFIGURE_PRINT, /* it prints the settings, and changes nothing */
+    CONFIGURE_UNDO   /* it removes the file, and leaves the kept mail */
+};
+
+/* Tells its steps on stdout. Dovecot's own complaints go to stderr. */
+enum status configure_run(const struct feed_config *config, enum configure_mode mode,
+                          struct error *e);
+
+#endif

@@ -1,0 +1,174 @@
+/* One function for each part of the file. */
+#include "mailhost/dovecot/own_file.h"
+
+#include <string.h>
+
+#include "base/must.h"
+#include "base/sentence.h"
+#include "mailhost/helper/doveadm_command.h"
+
+#define HEAD                                                                     \
+    "# mailfeed configure wrote this file for Dovecot %s. Do not edit it.\n"     \
+    "# Run that command again after a change of mailfeed.conf or an upgrade of " \
+    "Dovecot.\n"                                                                 \
+    "# mailfeed configure --undo removes the file.\n"
+#define UNIX_PREFIX "unix:"
+
+static bool is_unix(const char *hints)
+{
+    return strncmp(hints, UNIX_PREFIX, strlen(UNIX_PREFIX)) == 0;
+}
+
+static void add_exporter(struct sentence *s, const char *hints, uint32_t version)
+{
+    sentence_add(s,
+                 "\n# Dovecot tells mailfeed which user has changed something.\n"
+                 "event_exporter mailquorum {\n"
+                 "  format = json\n");
+    if (version == 203) {
+        sentence_add(s,
+                     "  format_args = time-rfc3339\n"
+                     "  transport = http-post\n"
+                     "  transport_args = http://%s/\n"
+                     "  transport_timeout = 500msec\n}\n",
+                     hints);
+    } else if (is_unix(hints)) {
+        sentence_add(s,
+                     "  time_format = rfc3339\n"
+                     "  driver = unix\n"
+                     "  event_exporter_unix_path = %s\n}\n",
+                     hints + strlen(UNIX_PREFIX));
+    } else {
+        sentence_add(s,
+                     "  time_format = rfc3339\n"
+                     "  driver = http-post\n"
+                     "  http_post_url = http://%s/\n"
+                     "  http_client_request_absolute_timeout = 500msec\n}\n",
+                     hints);
+    }
+}
+
+/* Any local user could listen at the port while the feed is down. So an event has only the name of
+ * its user. Dovecot has no event for a \Seen that a FETCH has set, but such a FETCH asks for a body
+ * without PEEK. */
+static void add_metrics(struct sentence *s)
+{
+    static const char *const metrics[][2] = {
+        {"imap",
+         "event=imap_command_finished AND (cmd_name=APPEND OR cmd_name=*STORE OR \\\n"
+         "    cmd_name=*EXPUNGE OR cmd_name=*COPY OR cmd_name=*MOVE OR cmd_name=*REPLACE OR \\\n"
+         "    cmd_name=CLOSE OR cmd_name=CREATE OR cmd_name=RENAME OR cmd_name=DELETE OR \\\n"
+         "    cmd_name=*SUBSCRIBE OR cmd_name=SETMETADATA OR cmd_name=SETACL OR "
+         "cmd_name=DELETEACL)"},
+        {"seen",
+         "event=imap_command_finished AND cmd_name=*FETCH AND (cmd_args=\"*BODY[*\" OR \\\n"
+         "    cmd_args=\"*BINARY[*\" OR cmd_args=\"*RFC822.TEXT*\" OR cmd_args=\"*RFC822\" OR \\\n"
+         "    cmd_args=\"*RFC822 *\" OR cmd_args=\"*RFC822)*\")"},
+        {"pop3", "event=mail_user_session_finished AND category=service:pop3"},
+        {"delivery", "event=mail_delivery_finished"},
+    };
+    for (size_t i = 0; i < sizeof(metrics) / sizeof(*metrics); i++) {
+        sentence_add(s,
+                     "metric mailquorum_%s {\n"
+                     "  exporter = mailquorum\n"
+                     "  exporter_include = name fields\n"
+                     "  fields = user\n"
+                     "  filter = %s\n}\n",
+                     metrics[i][0], metrics[i][1]);
+    }
+}
+
+#define KEPT_COMMENT "\n# Mail that doveadm-server deletes is kept here. No mail client sees it.\n"
+#define KEPT_NAMESPACE           \
+    "  namespace mailquorum {\n" \
+    "    prefix = " KEPT_PREFIX  \
+    "\n"                         \
+    "    separator = /\n"        \
+    "    hidden = yes\n"         \
+    "    list = no\n"            \
+    "    subscriptions = no\n"
+#define SERVER_COMMENT \
+    "\n# doveadm-server keeps what it deletes, has no quota, and serves many runs.\n"
+
+/* The target is the namespace itself. Only then the quota leaves it out. */
+static void add_retention_2_3(struct sentence *s, const char *directory)
+{
+    sentence_add(s,
+                 KEPT_COMMENT
+                 "protocol doveadm {\n"
+                 "  mail_plugins = $mail_plugins lazy_expunge\n" KEPT_NAMESPACE
+                 "    location = maildir:%s/%%u/mail\n"
+                 "    disabled = yes\n"
+                 "  }\n}\n" SERVER_COMMENT
+                 "service doveadm {\n"
+                 "  executable = doveadm-server -o namespace/mailquorum/disabled=no \\\n"
+                 "    -o plugin/lazy_expunge=" KEPT_PREFIX
+                 " \\\n"
+                 "    -o plugin/lazy_expunge_only_last_instance=no -o plugin/quota_rule=*:bytes=0\n"
+                 "  service_count = 1000\n}\n",
+                 directory);
+}
+
+/* A namespace inherits each path that it does not set. */
+static void add_retention_2_4(struct sentence *s, const char *directory)
+{
+    sentence_add(s,
+                 KEPT_COMMENT
+                 "protocol doveadm {\n"
+                 "  mail_plugins {\n"
+                 "    lazy_expunge = yes\n"
+                 "  }\n" KEPT_NAMESPACE
+                 "    mail_driver = maildir\n"
+                 "    mailbox_list_layout = maildir++\n"
+                 "    mail_path = %s/%%{user}/mail\n"
+                 "    mail_inbox_path =\n"
+                 "    mail_index_path =\n"
+                 "    mail_index_private_path =\n"
+                 "    mail_cache_path =\n"
+                 "    mail_control_path =\n"
+                 "    mail_alt_path =\n"
+                 "    mail_volatile_path =\n"
+                 "    quota_ignore = yes\n"
+                 "  }\n}\n" SERVER_COMMENT
+                 "service doveadm {\n"
+                 "  executable = doveadm-server -o lazy_expunge_mailbox=" KEPT_PREFIX
+                 "all \\\n"
+                 "    -o lazy_expunge_only_last_instance=no -o quota_enforce=no\n"
+                 "  restart_request_count = 1000\n}\n",
+                 directory);
+}
+
+enum status own_file_settings(const struct feed_config *c, uint32_t version,
+                              char out[OWN_FILE_SIZE], struct error *e)
+{
+    struct sentence s;
+    if (version == 203 && is_unix(c->hints)) {
+        return error_set(e, STATUS_INVALID,
+                         "Dovecot 2.3 cannot send hints to a unix socket. What to do: remove "
+                         "[dovecot] hints from mailfeed.conf, and restart mailfeed");
+    }
+    sentence_init(&s, out, OWN_FILE_SIZE);
+    sentence_add(&s, HEAD, version == 203 ? "2.3" : "2.4");
+    if (c->hints[0] != '\0') {
+        add_exporter(&s, c->hints, version);
+        add_metrics(&s);
+    }
+    (version == 203 ? add_retention_2_3 : add_retention_2_4)(&s, c->kept_directory);
+    must(!s.cut);
+    return OK;
+}
+
+void own_file_guard(const char *gateway, const char *included, char out[OWN_FILE_SIZE])
+{
+    struct sentence s;
+    sentence_init(&s, out, OWN_FILE_SIZE);
+    sentence_add(&s,
+                 HEAD
+                 "\n# Only Dovecot 2.3 has this directory. So Dovecot 2.4 skips the settings, "
+                 "and starts.\n!include_try %s",
+                 "2.3", gateway);
+    for (const char *at = gateway; (at = strchr(at, '/')) != NULL; at++) {
+        sentence_add(&s, "/..");
+    }
+    sentence_add(&s, "%s\n", included);
+}
