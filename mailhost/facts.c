@@ -1,4 +1,4 @@
-/* Three children, one after the other. */
+/* Up to four children, one after the other. */
 #include "mailhost/facts.h"
 
 #include <stdlib.h>
@@ -27,6 +27,8 @@ static void take_line(struct facts *f)
         dovecot_settings_take(&f->settings, f->line);
     } else if (f->step == FACTS_SPACE) {
         f->settings.facts.free_bytes = strtoull(f->line, NULL, 10);
+    } else if (f->step == FACTS_KEPT) {
+        f->keeps = true;
     }
 }
 
@@ -63,6 +65,7 @@ static void on_ended(struct child *c)
         dovecot_settings_end(&f->settings);
         memcpy(names->prefix, f->settings.facts.prefix, sizeof(names->prefix));
         names->separator = f->settings.facts.separator;
+        f->keeps = f->keeps && (f->settings.facts.traits & STORE_RETENTION) != 0;
     }
     if (f->stopping) {
         f->step = FACTS_IDLE;
@@ -75,9 +78,13 @@ static void on_ended(struct child *c)
         ask(f, FACTS_PATH, DOVEADM_PATH, f->user);
     } else if (f->step == FACTS_PATH) {
         ask(f, FACTS_SPACE, DOVEADM_SPACE, f->line);
+    } else if (f->step == FACTS_SPACE && !f->keeps &&
+               (f->settings.facts.traits & STORE_RETENTION) != 0) {
+        ask(f, FACTS_KEPT, DOVEADM_KEPT, f->user);
     } else {
-        f->step = FACTS_IDLE;
         f->known = f->settings.facts;
+        f->known.traits &= f->step == FACTS_KEPT && !f->keeps ? ~(uint32_t)STORE_RETENTION : ~0u;
+        f->step = FACTS_IDLE;
     }
 }
 

@@ -4,6 +4,7 @@
  *   SETTINGS     `doveadm config -n`: version, plugins, namespaces, quota (dovecot_settings.h)
  *   PATH         where Dovecot keeps the mail of one user
  *   SPACE        what is free there
+ *   KEPT         whether the running Dovecot has the retention of its files; until it says yes
  *
  * When a question fails, nothing is known until the next sweep: an old answer could hide that
  * somebody has just changed a setting. */
@@ -16,7 +17,7 @@
 
 #define FACTS_LINE_MAX 1024u /* what is longer is cut: none of our settings is */
 
-enum facts_step { FACTS_IDLE, FACTS_SETTINGS, FACTS_PATH, FACTS_SPACE };
+enum facts_step { FACTS_IDLE, FACTS_SETTINGS, FACTS_PATH, FACTS_SPACE, FACTS_KEPT };
 
 struct facts {
     uv_loop_t *loop;
@@ -29,6 +30,7 @@ struct facts {
     char line[FACTS_LINE_MAX];
     size_t line_n;
     uint64_t cpu_us; /* of all looks; the owner clears it */
+    bool keeps;      /* KEPT has said yes, and the files have had retention ever since */
     bool stopping;
 };
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/text.h"
 
@@ -24,6 +25,11 @@ bool doveadm_user_valid(const char *user)
     return true;
 }
 
+bool doveadm_user_allowed(const struct feed_config *f, const char *user)
+{
+    return doveadm_user_valid(user) && feed_config_follows(f, user);
+}
+
 bool doveadm_expunges(const char *name, size_t n)
 {
     static const char *const ends[] = {"/autoexpunge", "/autoexpunge_max_mails"};
@@ -36,9 +42,13 @@ bool doveadm_expunges(const char *name, size_t n)
     return false;
 }
 
-/* Dovecot ignores a setting that it does not know; each is for one version. The last two let a
- * session read folders to which an ACL gives their owner no rights: their mail is copied, too. */
+/* Dovecot ignores a setting that it does not know; each is for one version. Debug lines show
+ * fields of the userdb, which may be keys. The last two let a session read folders to which an ACL
+ * gives their owner no rights: their mail is copied, too. */
 static const char *const leave_alone[] = {
+    "mail_debug=no",
+    "auth_debug=no",
+    "log_debug=",
     "plugin/last_login_dict=",           /* 2.3 */
     "mail_plugins/last_login=no",        /* 2.4 */
     "*/mailbox_autoexpunge=0",           /* 2.4 */
@@ -86,14 +96,34 @@ static const struct {
                         {"-f", "tab", "mailbox", "status", "-u", THE_USER, STATUS_FIELDS,
                          THE_PUBLIC}},
     [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-u", THE_USER, "INBOX"}},
+    [DOVEADM_KEPT] = {true, false, {NULL}}, /* only checked here */
 };
 #define QUESTIONS_N (sizeof(questions) / sizeof(*questions))
 
-static bool question_valid(const struct doveadm_question *q, bool file)
+static bool question_valid(const struct feed_config *f, const struct doveadm_question *q, bool file)
 {
     return q->ask < QUESTIONS_N && file == questions[q->ask].file &&
            memchr(q->user, '\0', sizeof(q->user)) != NULL &&
-           (questions[q->ask].user ? doveadm_user_valid(q->user) : q->user[0] == '\0');
+           (questions[q->ask].user ? doveadm_user_allowed(f, q->user) : q->user[0] == '\0');
+}
+
+/* Each line of the file must name a user about whom the feed may ask. */
+static bool users_allowed(const struct feed_config *f, int file)
+{
+    char line[USER_NAME_MAX + 1];
+    ssize_t n;
+    for (off_t at = 0; (n = pread(file, line, sizeof(line), at)) > 0;) {
+        char *end = memchr(line, '\n', (size_t)n);
+        if (end == NULL || memchr(line, '\0', (size_t)(end - line)) != NULL) {
+            return false;
+        }
+        *end = '\0';
+        if (!doveadm_user_allowed(f, line)) {
+            return false;
+        }
+        at += end + 1 - line;
+    }
+    return n == 0;
 }
 
 /* The settings stay in memory until this process ends. false: the file holds something else. */
@@ -137,7 +167,7 @@ const char **doveadm_command(const struct feed_config *f, const struct doveadm_q
     const char *settings = NULL;
     size_t n = 0, size = 0, settings_n = 0;
     bool session = q->ask == DOVEADM_SESSION;
-    if (!question_valid(q, file >= 0) ||
+    if (!question_valid(f, q, file >= 0) || (!session && file >= 0 && !users_allowed(f, file)) ||
         (session && !map_settings(file, &settings, &size, &settings_n))) {
         return NULL;
     }

@@ -39,6 +39,7 @@ enum doveadm_ask {
     DOVEADM_SETTINGS,   /* those that somebody has changed, of all parts of Dovecot */
     DOVEADM_PATH,       /* where the INBOX of a user is */
     DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
+    DOVEADM_KEPT,       /* no command line: a line if doveadm-server keeps mail of `user` */
     DOVEADM_SPACE,      /* no command line: what is free at `user`, a path, or above it */
     DOVEADM_DSYNC       /* no command line, but a worker (dsync_worker.h) */
 };
@@ -54,6 +55,8 @@ _Static_assert(sizeof(struct doveadm_question) <= 512, "a question is small");
  * without control characters, '*' and '?'. It has no blank at either end, and no '-' at the
  * beginning. */
 bool doveadm_user_valid(const char *user);
+/* May the feed ask about this user? The name must be valid, and the feed must follow the user. */
+bool doveadm_user_allowed(const struct feed_config *f, const char *user);
 /* Does a session need 0 for the setting of this name? */
 bool doveadm_expunges(const char *name, size_t n);
 /* The command line for a question; the caller frees it. NULL: no memory, or the feed has no such

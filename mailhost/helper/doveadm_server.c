@@ -121,6 +121,28 @@ static bool find_base(struct doveadm_server *s)
     return s->base[0] == '/';
 }
 
+/* The kernel says who has sent the greeting. SO_PEERCRED would name the master, which listens. */
+static bool read_greeting(struct doveadm_server *s)
+{
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof(struct ucred))];
+    } control;
+    struct ucred sender = {.uid = geteuid()};
+    struct msghdr m = {.msg_iov = &(struct iovec){s->answer, 1},
+                       .msg_iovlen = 1,
+                       .msg_control = control.bytes,
+                       .msg_controllen = sizeof(control.bytes)};
+    doveadm_server_wait(s, s->fd, -1, -1);
+    const struct cmsghdr *c = recvmsg(s->fd, &m, MSG_PEEK) > 0 ? CMSG_FIRSTHDR(&m) : NULL;
+    if (c != NULL && c->cmsg_type == SCM_CREDENTIALS) {
+        memcpy(&sender, CMSG_DATA(c), sizeof(sender));
+    }
+    s->uid = sender.uid;
+    setsockopt(s->fd, SOL_SOCKET, SO_PASSCRED, &(int){0}, sizeof(int));
+    return read_line(s, s->fd);
+}
+
 bool doveadm_server_connect(struct doveadm_server *s)
 {
     struct sockaddr_un a = {.sun_family = AF_UNIX};
@@ -136,12 +158,13 @@ bool doveadm_server_connect(struct doveadm_server *s)
     int n = snprintf(a.sun_path, sizeof(a.sun_path), "%s/doveadm-server", s->base);
     s->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     setsockopt(s->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+    setsockopt(s->fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int));
     errno = ENAMETOOLONG;
     if ((size_t)n >= sizeof(a.sun_path) || connect(s->fd, (struct sockaddr *)&a, sizeof(a)) != 0) {
         doveadm_server_fail(s, DSYNC_FAILED, "cannot connect to Dovecot at %s/doveadm-server: %s",
                             s->base, strerror(errno));
         s->base[0] = '\0'; /* it may have moved */
-    } else if (!write_all(s->fd, HELLO, strlen(HELLO)) || !read_line(s, s->fd)) {
+    } else if (!write_all(s->fd, HELLO, strlen(HELLO)) || !read_greeting(s)) {
         doveadm_server_fail(s, DSYNC_FAILED, "Dovecot closes connections to %s", a.sun_path);
     } else if (s->answer_n != 2 || s->answer[0] != '+') {
         doveadm_server_fail(s, DSYNC_FAILED,

@@ -9,6 +9,8 @@
 #ifndef MQ_MAILHOST_HELPER_DOVEADM_SERVER_H
 #define MQ_MAILHOST_HELPER_DOVEADM_SERVER_H
 
+#include <sys/types.h>
+
 #include "mailhost/helper/dsync_order.h"
 
 #define ANSWER_MAX (4u * 1024u * 1024u)
@@ -23,7 +25,8 @@ struct doveadm_server {
 
     int fd; /* -1: not connected */
     uint64_t connected_ms;
-    char base[FEED_PATH_MAX]; /* Dovecot's base_dir; empty: not known */
+    uid_t uid; /* of Dovecot's process: root, unless `service doveadm` names a user */
+    char base[FEED_PATH_MAX]; /* Dovecot's base_dir; empty: not known, or nothing listens there */
     enum dsync_end end;
     char why[DSYNC_WHY_MAX];
     size_t answer_n, value_at;

@@ -38,7 +38,8 @@ static void close_door(struct worker *w)
     }
 }
 
-/* In Dovecot's own directory: whatever confines Dovecot, it can connect there. */
+/* In Dovecot's own directory: whatever confines Dovecot, it can connect there. The socket
+ * has mode 0700, and belongs to the user of doveadm-server. */
 static bool open_door(struct worker *w)
 {
     char *path = w->door.sun_path;
@@ -49,11 +50,12 @@ static bool open_door(struct worker *w)
         path[0] = '\0';
         return false;
     }
+    bool entered = chmod(path, 0711) == 0;
     memcpy(path + n, "/s", sizeof("/s"));
     w->door.sun_family = AF_UNIX;
     w->door_fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (w->door_fd >= 0 && bind(w->door_fd, (struct sockaddr *)&w->door, sizeof(w->door)) == 0 &&
-        listen(w->door_fd, 1) == 0) {
+        entered && chown(path, w->dovecot.uid, (gid_t)-1) == 0 && listen(w->door_fd, 1) == 0) {
         return true;
     }
     int why = errno;
@@ -264,9 +266,10 @@ static void work(struct worker *w)
     }
     size_t text_n = (size_t)n - sizeof(order.o);
     order.text[text_n] = '\0';
-    bool done = order_valid(&order.o, order.text, text_n)
-                    ? carry_out(w, &order.o, order.text)
-                    : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
+    bool done =
+        order_valid(&order.o, order.text, text_n) && feed_config_follows(s->config, order.o.user)
+            ? carry_out(w, &order.o, order.text)
+            : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
     if (!done) {
         say(w, s->end, s->why, strlen(s->why), -1);
     } else if (order.o.task == DSYNC_LIST || order.o.task == DSYNC_CHANGES) {

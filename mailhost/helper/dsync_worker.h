@@ -8,7 +8,7 @@
  *   worker:  at home, tells how the run ended, and the state for the next one
  *
  * At home the command is `doveadm sync -1`. Dovecot connects to a socket that the worker makes for
- * this one connection, in a directory that only root can enter. The worker keeps its own connection
+ * this one connection, and that only Dovecot's user can open. The worker keeps its own connection
  * to Dovecot for later runs, because each new one costs Dovecot a process.
  *
  * At the copy the command is `doveadm dsync-server`. The worker passes its own connection on when

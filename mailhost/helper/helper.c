@@ -17,9 +17,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mailhost/helper/answer_filter.h"
+#include "mailhost/helper/doveadm_server.h"
 #include "mailhost/helper/dsync_worker.h"
 
 #define EXIT_REFUSED 64
+#define EXIT_FAILED  74
 #define REST_MS_MAX  1000 /* to wait for a busy child before it is killed */
 
 /* The kernel fills all of the control buffer, whose size is rounded up. */
@@ -61,7 +64,57 @@ static bool hold_own_pipes(void)
     return held;
 }
 
-static void run_child(const struct order *o, const char *const *argv, const int lifeline[2])
+static void execute(const char *const *argv) __attribute__((noreturn));
+static void execute(const char *const *argv)
+{
+    execv(argv[0], (char *const *)argv);
+    dprintf(STDERR_FILENO, "cannot run %s: %s\n", argv[0], strerror(errno));
+    _exit(127);
+}
+
+/* This process stands between doveadm and the feed, and ends as doveadm does. */
+static int run_filtered(const struct order *o, const struct feed_config *config,
+                        const char *const *argv)
+{
+    int ends[2], status = 0;
+    pid_t pid = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    if (pid < 0) {
+        dprintf(STDERR_FILENO, "cannot start a process: %s\n", strerror(errno));
+        return 127;
+    }
+    if (pid == 0) {
+        dup2(ends[1], STDOUT_FILENO);
+        execute(argv);
+    }
+    close(ends[1]);
+    FILE *in = fdopen(ends[0], "r"), *out = fdopen(STDOUT_FILENO, "w");
+    if (in == NULL || out == NULL || !answer_filter_copy(config, o->q.ask, in, out) ||
+        waitpid(pid, &status, 0) != pid) {
+        return EXIT_FAILED;
+    }
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+static void leave(struct doveadm_server *s)
+{
+    (void)s;
+    _exit(EXIT_FAILED);
+}
+
+/* Only doveadm-server itself knows whether Dovecot was reloaded after a change of its files. */
+static int say_kept(const struct order *o, const struct feed_config *config)
+{
+    static struct doveadm_server s;
+    s.config = config;
+    s.user = o->q.user;
+    s.fd = s.feed = -1;
+    s.leave = leave;
+    dprintf(STDOUT_FILENO, "%s", doveadm_server_keeps(&s) ? "yes\n" : "");
+    return 0;
+}
+
+static void run_child(const struct order *o, const struct feed_config *config,
+                      const char *const *argv, const int lifeline[2])
 {
     sigset_t none;
     bool session = o->q.ask == DOVEADM_SESSION;
@@ -76,11 +129,15 @@ static void run_child(const struct order *o, const char *const *argv, const int 
     signal(SIGCHLD, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    if (held && (!session || hold_own_pipes())) {
-        execv(argv[0], (char *const *)argv);
+    if (!held || (session && !hold_own_pipes())) {
+        dprintf(STDERR_FILENO, "cannot run %s: %s\n", argv[0], strerror(errno));
+        _exit(127);
     }
-    dprintf(STDERR_FILENO, "cannot run %s: %s\n", argv[0], strerror(errno));
-    _exit(127);
+    if (o->q.ask == DOVEADM_KEPT || answer_filter_needed(o->q.ask)) {
+        closefrom(3); /* no exec closes the lifeline here */
+        _exit(o->q.ask == DOVEADM_KEPT ? say_kept(o, config) : run_filtered(o, config, argv));
+    }
+    execute(argv);
 }
 
 /* ---- the keeper ---- */
@@ -191,7 +248,7 @@ static void keep(const struct order *o, const struct feed_config *config)
     sigprocmask(SIG_BLOCK, &child, NULL);
     pid_t pid = pipe2(lifeline, O_CLOEXEC) == 0 ? fork() : -1;
     if (pid == 0) {
-        run_child(o, argv, lifeline);
+        run_child(o, config, argv, lifeline);
     }
     if (pid < 0) {
         dprintf(o->fds[FD_ERR], "cannot start a process: %s\n", strerror(errno));

@@ -8,9 +8,9 @@
  *   feed:    sends a signal's number by the socket, or closes it (also by its own death)
  *   keeper:  sends the signal; at the end it tells how the child ended, and ends too
  *
- * The words of each command line are fixed (doveadm_command.c). Neither helper nor keeper reads
- * what doveadm prints, and neither opens a connection. When a keeper is killed, the kernel kills
- * its child.
+ * The words of each command line are fixed (doveadm_command.c). Settings and lists of users pass a
+ * filter (answer_filter.h). All other output goes straight to the feed. When a keeper is killed,
+ * the kernel kills its child.
  *
  * To copy mail, the feed asks for workers instead (dsync_worker.h). They stay for as long as the
  * feed holds their sockets. The feed's side of all this is mailhost/process/helper_client.h.

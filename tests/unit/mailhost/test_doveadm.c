@@ -180,6 +180,7 @@ static const char *command(uint32_t ask, const char *user, int file)
 }
 
 #define ALONE                                                                               \
+    "-o|mail_debug=no|-o|auth_debug=no|-o|log_debug=|"                                      \
     "-o|plugin/last_login_dict=|-o|mail_plugins/last_login=no|-o|*/mailbox_autoexpunge=0|-" \
     "o|*/mailbox_autoexpunge_max_mails=0|-o|plugin/acl=|-o|acl_driver=|"
 
@@ -216,6 +217,31 @@ static void a_file_comes_with_the_questions_that_need_one(void)
     CHECK_STR_EQ(command(DOVEADM_STATUS, "anna", file_of("", 0)), "refused");
 }
 
+static const char *command_for(const char *users, size_t size)
+{
+    return command(DOVEADM_STATUS_ALL, "", file_of(users, size));
+}
+
+static void a_user_whom_the_feed_does_not_follow_is_refused(void)
+{
+    static const char *const bad[] = {"boss@a", "BOSS@a", "anna@b", "*@a"};
+    config.users = (struct setting_list){.n = 1, .items = {"*@a"}};
+    config.exclude_users = (struct setting_list){.n = 1, .items = {"boss@*"}};
+    CHECK(strcmp(command_for("anna@a\nbo@a\n", 12), "refused") != 0);
+    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
+        char list[32];
+        CHECK_STR_EQ(command(DOVEADM_SESSION, bad[i], file_of("", 0)), "refused");
+        CHECK_STR_EQ(command(DOVEADM_MESSAGES, bad[i], -1), "refused");
+        CHECK_STR_EQ(command(DOVEADM_KEPT, bad[i], -1), "refused");
+        CHECK_STR_EQ(
+            command_for(list, (size_t)snprintf(list, sizeof(list), "anna@a\n%s\n", bad[i])),
+            "refused");
+    }
+    CHECK_STR_EQ(command_for("anna@a\nboss@a", 13), "refused");
+    CHECK_STR_EQ(command_for("anna@a\0x\n", 9), "refused");
+    config.users.n = config.exclude_users.n = 0;
+}
+
 static void a_session_is_told_nothing_but_to_expunge_nothing(void)
 {
     static const char *const bad[] = {"a/autoexpunge=1",
@@ -237,6 +263,7 @@ CHECK_MAIN
     RUN(the_words_are_fixed);
     RUN(a_question_names_one_user_or_none);
     RUN(a_file_comes_with_the_questions_that_need_one);
+    RUN(a_user_whom_the_feed_does_not_follow_is_refused);
     RUN(a_session_is_told_nothing_but_to_expunge_nothing);
     RUN(sessions_are_told_to_expunge_nothing);
     RUN(success_is_whole_whatever_was_said);
