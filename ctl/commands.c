@@ -546,7 +546,8 @@ const struct command commands[] = {
     {.words = "copy check",
      .summary = "what would be lost if one mail store were a copy of the other",
      .text = "Compares the Dovecots of two mail stores, before you switch copying on and after you "
-             "have changed something: users, namespaces, plugins, quota and free space. Each "
+             "have changed something: users, formats, namespaces, plugins, quota and free space. "
+             "It also looks whether mailfeed configure has run there. Each "
              "finding says what to do. The exit code is 0 only if nothing would be lost.\n\n"
              "The feeds look at the settings of Dovecot after each look at all mailboxes, so a "
              "change shows here some seconds later. Without STORE the command takes the two "
@@ -561,7 +562,9 @@ const struct command commands[] = {
      .summary = "let two mail stores copy their mail to each other",
      .text = "The plan has the findings of copy check, and the addresses by which the feeds reach "
              "each other. These are the names of the mail hosts. Write STORE@host:port for another "
-             "address. You may leave out the stores if there is only one choice.",
+             "address. You may leave out the stores if there is only one choice.\n\nThe command "
+             "refuses stores whose mail cannot be copied safely, or whose clients would not "
+             "survive a failover. The finding says how to change that.",
      .args = "[STORE] [STORE]",
      PLANS_MAIL,
      .examples = {{"copy pair --plan", "the only two mail stores"},

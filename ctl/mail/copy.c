@@ -155,7 +155,7 @@ enum status run_copy_check(struct ctl *c)
         return c->error.status;
     }
     struct screen *s = ctl_screen(c, "copy_check");
-    copy_check_pair(&p.of[0], &p.of[1], s);
+    (void)copy_check_pair(&p.of[0], &p.of[1], s);
     size_t n = json_array_size(s->messages);
     s->verdict = true;
     s->severity = n > 0 ? SEVERITY_YELLOW : SEVERITY_OK;
@@ -249,7 +249,8 @@ static enum status pair_make(struct plan *plan, void *arg)
                     COUNT(p->sums[i].sole_messages, "message", "messages"),
                     size_format(p->sums[i].sole_bytes, size), to[i]);
     }
-    copy_check_pair(&p->of[0], &p->of[1], plan->s);
+    bool safe = copy_check_pair(&p->of[0], &p->of[1], plan->s) == 0;
+    plan_check(plan, "copy_check", safe, "no finding of copy check forbids the pair");
     return plan_setting(plan, p, (const char *[]){to[0], to[1]});
 }
 

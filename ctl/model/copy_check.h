@@ -19,7 +19,8 @@ struct copy_store {
     struct store_facts facts; /* that the feed has sent */
 };
 
-/* Both ways. When nothing is known of a store, it says only this. */
-void copy_check_pair(const struct copy_store *a, const struct copy_store *b, struct screen *s);
+/* Both ways. When nothing is known of a store, it says only this. Returns how many findings forbid
+ * the pair: mail would not be copied safely, or clients would not survive a failover. */
+size_t copy_check_pair(const struct copy_store *a, const struct copy_store *b, struct screen *s);
 
 #endif

@@ -43,15 +43,21 @@ def test_two_mail_hosts_pass_the_check_only_when_they_are_alike(sites, beijing, 
     home.users, copy.users = [ONLY_HOME], [ONLY_COPY]
     for site in sites:
         del site.feed.settings["copy.listen"]
+    copy.before_start = lambda: None
     sites.start(ANNA, format="maildir", paired=False, nodes=THREE_NODES)
     home.deliver(ONLY_HOME)
-    eventually(findings, equals=["acl", "metadata", "quota", "sieve", "users"])
+    eventually(findings, equals=["acl", "metadata", "quota", "retention", "sieve", "users"])
     eventually(lambda: f"copied: {ONLY_HOME}" in cluster.screen("copy check", code=EXIT_YELLOW))
 
     home.stop()
     home.config = [part for part in home.config if part not in only_at_home] + [with_quota("1G")]
     home.start(ONLY_COPY)
     copy.add_user(ONLY_HOME)
+    # Our file counts only when Dovecot has read it.
+    (copy.dir / "conf.d").mkdir()
+    (copy.dir / "conf.d/ours.conf").write_text(shanghai.feed.configure("--print"))
+    eventually(findings, equals=["retention"])
+    copy.adm("reload")
     eventually(findings, equals=[])
     eventually(lambda: cluster.ctl("copy check"))
 

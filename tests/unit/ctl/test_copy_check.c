@@ -6,12 +6,13 @@
 #define GB (1ull << 30)
 
 static struct copy_store beijing, shanghai;
+static size_t refusals;
 
 static void two_equal_stores(void)
 {
     static const struct store_facts facts = {
         .version = 203,
-        .traits = STORE_SIEVE,
+        .traits = STORE_SIEVE | STORE_RETENTION,
         .quota_bytes = GB,
         .free_bytes = 100 * GB,
         .separator = '/',
@@ -29,7 +30,7 @@ static const char *findings(void)
     static char out[400];
     struct screen s;
     screen_init(&s, "test");
-    copy_check_pair(&beijing, &shanghai, &s);
+    refusals = copy_check_pair(&beijing, &shanghai, &s);
     out[0] = '\0';
     for (size_t i = 0; i < json_array_size(s.messages); i++) {
         size_t n = strlen(out);
@@ -106,6 +107,28 @@ static void folders_that_dovecot_leaves_out_are_named(void)
     CHECK_STR_EQ(findings(), "location doveadm_port namespace ");
 }
 
+static void what_cannot_be_copied_safely_forbids_the_pair(void)
+{
+    static const struct {
+        enum store_trait changed;
+        const char *findings;
+        size_t refusals;
+    } rows[] = {{STORE_RETENTION, "retention ", 1},    {STORE_MBOX, "mbox ", 1},
+                {STORE_NO_INDEX, "index ", 1},         {STORE_PLUGIN_MISSING, "plugins ", 1},
+                {STORE_VIRTUAL_COPIED, "virtual ", 1}, {STORE_DOVEADM_OPEN, "inet_listener ", 0}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        two_equal_stores();
+        shanghai.homes = 0; /* it may become a home */
+        shanghai.facts.traits ^= rows[i].changed;
+        CHECK_STR_EQ(findings(), rows[i].findings);
+        CHECK_EQ(refusals, rows[i].refusals);
+    }
+    two_equal_stores();
+    beijing.facts.uidl_format = 1;
+    CHECK_STR_EQ(findings(), "pop3_uidl_format ");
+    CHECK_EQ(refusals, 1u);
+}
+
 static void a_format_without_dots_changes_names_of_folders(void)
 {
     two_equal_stores();
@@ -152,6 +175,7 @@ static void facts_travel_whole_or_not_at_all(void)
     char prefix[STORE_PREFIX_SIZE + 1] = "INBOX/";
     two_equal_stores();
     snprintf(beijing.facts.prefix, STORE_PREFIX_SIZE, "INBOX/");
+    beijing.facts.uidl_format = 7;
     store_facts_encode(&beijing.facts, &m);
     CHECK(store_facts_decode(&m, &back));
     CHECK_MEM_EQ(&back, &beijing.facts, sizeof(back));
@@ -172,6 +196,7 @@ CHECK_MAIN
     RUN(a_smaller_quota_is_named_and_a_larger_one_is_not);
     RUN(folders_need_the_same_prefix_and_separator);
     RUN(folders_that_dovecot_leaves_out_are_named);
+    RUN(what_cannot_be_copied_safely_forbids_the_pair);
     RUN(a_format_without_dots_changes_names_of_folders);
     RUN(a_user_whom_one_store_does_not_know_is_found);
     RUN(other_versions_of_dovecot_are_named);
