@@ -361,9 +361,14 @@ static void take_user(struct configure *c, void *arg, const char *name)
 /* A reload is only a signal, so the old processes may still answer for a moment. */
 static enum status try_file(struct configure *c, struct error *e)
 {
+    if (c->user[0] == '\0' && !doveadm_server_connect(&c->server)) {
+        return error_set(e, STATUS_IO,
+                         "no mail can be copied: %s. What to do: read Dovecot's log, and correct "
+                         "your service doveadm",
+                         c->server.why);
+    }
     if (c->user[0] == '\0') {
-        printf("The file was not tried, because doveadm-server serves no user yet. %s\n",
-               c->server.why);
+        printf("The file was not tried, because Dovecot knows no user yet. %s\n", c->server.why);
         return OK;
     }
     for (unsigned i = 1; !doveadm_server_keeps(&c->server); i++) {

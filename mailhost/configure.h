@@ -20,7 +20,9 @@ enum configure_mode {
     CONFIGURE_UNDO   /* it removes the file, and leaves the kept mail */
 };
 
-/* Tells its steps on stdout. Dovecot's own complaints go to stderr. */
+/* Tells its steps on stdout. Dovecot's own complaints go to stderr. CANCELED: nobody has agreed.
+ * INVALID, CONFLICT, NOT_FOUND, PERMISSION: `e` names what the administrator must change. IO: a file
+ * or doveadm has failed. */
 enum status configure_run(const struct feed_config *config, enum configure_mode mode,
                           struct error *e);
 

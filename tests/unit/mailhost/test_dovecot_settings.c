@@ -138,6 +138,7 @@ static void maildir_separates_by_dots_unless_told_otherwise(void)
 #define KEPT_SPACE \
     "  namespace mailquorum {\n    location = maildir:/k\n    prefix = " KEPT_PREFIX "\n  }\n"
 #define KEPT_SERVER            "service doveadm {\n  executable = doveadm-server -o a=" KEPT_PREFIX "\n}\n"
+#define LAZY_2_4               "  mail_plugins {\n    lazy_expunge = yes\n  }\n"
 #define DOVEADM(plugins, more) "protocol doveadm {\n  mail_plugins = " plugins "\n" more "}\n"
 #define LISTENER(service, port) \
     "service " service " {\n  inet_listener {\n    port = " port "\n  }\n}\n"
@@ -152,9 +153,7 @@ static void each_trait_follows_its_settings(void)
         {V23 DOVEADM("lazy_expunge", KEPT_SPACE), 0},
         {V23 KEPT_SERVER DOVEADM("lazy_expunge", ""), 0},
         {V23 "mail_plugins = lazy_expunge\n" KEPT_SERVER DOVEADM("fts", KEPT_SPACE), 0},
-        {V24 KEPT_SERVER
-         "protocol doveadm {\n  mail_plugins {\n    lazy_expunge = yes\n  }\n" KEPT_SPACE "}\n",
-         STORE_RETENTION},
+        {V24 KEPT_SERVER "protocol doveadm {\n" LAZY_2_4 KEPT_SPACE "}\n", STORE_RETENTION},
         {V23 "mail_plugins = zlib\n" DOVEADM("quota", ""), STORE_PLUGIN_MISSING},
         {V23 "mail_plugins = zlib fts\n" DOVEADM("\" zlib\"", ""), 0},
         {V24 "mail_plugins = listescape\n" DOVEADM("quota", ""), 0},
