@@ -147,7 +147,7 @@ cluster_ctl config set users.shard \
     --reason 'both sites have mail of some users' >/dev/null || fail 'the rules for users'
 for site in beijing shanghai; do
     # Seven servers share one disk here, so Dovecot does not wait for it.
-    DOVECOT_LINES='mail_fsync = never' DOVECOT_HINTS=127.0.0.1:${HINT_PORT[$site]} \
+    DOVECOT_LINES='mail_fsync = never' DOVECOT_CONF_D=yes \
         dovecot_start "$D/$site" >/dev/null || fail "Dovecot of $site does not start"
     for user in ${USERS[beijing]} ${USERS[shanghai]}; do dovecot_user "$D/$site" "$user"; done
     postfix_start "$D/$site/postfix" || fail "Postfix of $site does not start"
@@ -161,7 +161,10 @@ for site in beijing shanghai; do
         printf '[postfix]\nenabled = yes\nconfig_directories = %s\ninterval = 1s\n' "$POSTFIX_CONF"
         printf '[copy]\nto = %s@127.0.0.1:%s\nlisten = 127.0.0.1:%s\n' "${OTHER_SITE[$site]}" \
             "${COPY_PORT[${OTHER_SITE[$site]}]}" "${COPY_PORT[$site]}"
+        printf 'kept_directory = %s\n' "$D/$site/kept"
     } >"$D/feed-$site.conf" 2>/dev/null
+    "$CLUSTER_BIN/mailfeed" configure --yes "$D/feed-$site.conf" >/dev/null ||
+        fail "mailfeed configure in $site"
     "$CLUSTER_BIN/mailfeed" "$D/feed-$site.conf" >"$D/feed-$site.log" 2>&1 </dev/null &
     FEEDS[$site]=$!
     disown $!

@@ -29,6 +29,7 @@
 #                         Trash, Old/* and Sent Items. The plugin last_login writes
 #                         DIR/home/last-login.
 #   DOVECOT_LINES=...     puts these lines last in the configuration
+#   DOVECOT_CONF_D=yes    prepares for `mailfeed configure`
 #   DOVECOT_HINTS=127.0.0.1:PORT
 #                         reports each change to mailfeed's `hints` at that address
 #
@@ -140,7 +141,7 @@ event_exporter mailquorum {
 }
 CONF
         dovecot_config_hints_
-    else
+    elif [[ ${DOVECOT_CONF_D:-} != yes ]]; then
         echo 'stats_writer_socket_path ='
     fi
 }
@@ -272,6 +273,7 @@ dovecot_start() {
     touch "$dir/passwd" "$dir/users" "$dir/dovecot.log"
     echo "$imap $lmtp" >"$dir/ports"
     { dovecot_config_ "$dir" "$imap" "$lmtp" && dovecot_config_public_ "$dir" && dovecot_config_traps_ "$dir" && printf '%s\n' "${DOVECOT_LINES:-}"; } >"$dir/dovecot.conf" || return 1
+    [[ ${DOVECOT_CONF_D:-} != yes ]] || echo '!include_try conf.d/*.conf' >>"$dir/dovecot.conf"
     dovecot_use "$dir"
     dovecot -c "$DOVECOT_CONF" >"$dir/start.log" 2>&1 || { cat "$dir/start.log" >&2; return 1; }
     for tries in $(seq $((100 * ${MQ_PATIENCE:-1}))); do

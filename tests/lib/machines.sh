@@ -85,7 +85,8 @@ first_valid_uid = 1
 namespace inbox {
   inbox = yes
   separator = /
-}" || return 1
+}
+!include_try conf.d/zz-mailquorum.conf" || return 1
     on "$1" 'useradd -r -m -d /srv/vmail vmail && id=$(id -u vmail):$(id -g vmail)
         for user in anna bo; do echo "$user@example.org:{PLAIN}secret:$id::/srv/vmail/$user"; done >/etc/dovecot/users
         if [ -d /run/systemd/system ]; then systemctl restart dovecot; else dovecot; fi

@@ -55,7 +55,7 @@ two_sites_start() {
     for site in beijing shanghai; do
         cluster_free_port && TWO_SITES_PORT[$site]=$CLUSTER_PORT || return 1
         cluster_free_port && TWO_SITES_HINTS[$site]=$CLUSTER_PORT || return 1
-        DOVECOT_HINTS=127.0.0.1:$CLUSTER_PORT dovecot_start "$TWO_SITES/$site" || return 1
+        DOVECOT_CONF_D=yes dovecot_start "$TWO_SITES/$site" || return 1
         for user in "$@"; do dovecot_user "$TWO_SITES/$site" "$user"; done
     done
     for site in beijing shanghai; do two_sites_feed "$site" || return 1; done
@@ -73,7 +73,9 @@ two_sites_feed() {
             "hints = 127.0.0.1:${TWO_SITES_HINTS[$site]}" '[postfix]' 'enabled = no' \
             '[copy]' "listen = 127.0.0.1:${TWO_SITES_PORT[$site]}"
         echo "to = $other@127.0.0.1:${TWO_SITES_PORT[$other]}"
+        echo "kept_directory = $TWO_SITES/$site/kept"
     } >"$file" 2>/dev/null
+    "$CLUSTER_BIN/mailfeed" configure --yes "$file" >/dev/null || return 1
     "$CLUSTER_BIN/mailfeed" "$file" >>"$TWO_SITES/feed-$site.log" 2>&1 </dev/null &
     TWO_SITES_PID[$site]=$!
     disown

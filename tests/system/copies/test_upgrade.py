@@ -66,6 +66,7 @@ plugin {
 """
 SCRIPTS = {
     "clusterctl": '{build}/bin/clusterctl --config {lab}/cluster/operator/clusterctl.conf "$@"',
+    "mailfeed": 'exec {build}/bin/mailfeed "$@"',
     "ssh": """ns=/proc/$(cat {lab}/${{1#root@}}/pid)/ns; shift
 exec nsenter --mount=$ns/mnt --uts=$ns/uts --pid=$ns/pid_for_children bash -c "$*"
 """,
@@ -122,7 +123,9 @@ class Host(Process):
         with (etc / "mailfeed.conf").open("a") as config:
             config.write("[feed]\nuser = daemon\n[postfix]\nenabled = no\n"
                          "[dovecot]\nsweep_interval = 2s\n"
-                         f"[copy]\nlisten = {ADDRESSES[self.name]}:7411\n")
+                         f"hints = {ADDRESSES[self.name]}:7412\n"
+                         f"[copy]\nlisten = {ADDRESSES[self.name]}:7411\n"
+                         "kept_directory = /srv/kept\n")
         self.ssh("systemctl start mailfeed")
 
     def ssh(self, command, **more):
@@ -200,6 +203,7 @@ def test_the_guide_leads_from_the_replicator_to_dovecot_2_4(hosts, cluster, lab,
     assert "remove doveadm_port" in follow_guide(2)
     for number in (3, 4, 5):
         follow_guide(number)
+    eventually(lambda: cluster.ctl("copy check"))  # the doveadm port is closed, too
     # The stores count as reported, although bo has no mail.
     eventually(lambda: re.search(r"the record is \d", cluster.screen("status")))
 

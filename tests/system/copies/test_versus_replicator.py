@@ -3,6 +3,7 @@
 Two pairs of Dovecots with 200 users get the same load in turn. One pair has the replicator, the
 other one two feeds. Both pairs use TLS, as two sites would. Processor time is that of both mail
 hosts: all processes of Dovecot, the delivery included, and the feeds with all that they start.
+Our Dovecots always have the file of `mailfeed configure`, and the replicator has two settings.
 The nodes are counted separately, because they are other machines.
 """
 import time
@@ -97,7 +98,7 @@ def test_copying_keeps_its_aims_beside_the_replicator(sites, lab, settings, rate
         pytest.skip("only Dovecot 2.3 has the replicator")
     for site in sites:
         site.dovecot.version = "2.3"
-    sites.start(*USERS, format="maildir", dovecot=SETTINGS[settings],
+    sites.start(*USERS, format="maildir",
                 feed={"dovecot.sweep_interval": "10s", "feed.lease_ttl": "15s"})  # the defaults
     replicators = start_replicators(lab, SETTINGS[settings])
     measure_ours(sites, 200, 7)  # first copies do not count

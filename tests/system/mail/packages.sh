@@ -288,6 +288,7 @@ release() {
     section 3 "$layout" || return
     section 4 "$layout" || return
     section 5 "$layout" || return
+    section 6 "$layout" || return
     mail_is_known
     service_state
     watchdog_restarts
