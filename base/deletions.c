@@ -85,6 +85,7 @@ void deletions_count(struct deletions *d, const struct deletions_box *b)
     uint64_t had_today = b->had + b->lost_today;
     bool half =
         lost > 0 && had_today > DELETIONS_MAILBOX_MIN && lost + b->lost_today >= had_today / 2;
+    d->went_back |= b->went_back;
     d->had += b->had;
     d->has += b->has;
     d->gained += minus(b->has, b->had);
@@ -141,17 +142,15 @@ uint64_t deletions_lost(const struct deletions *d)
     return replaced(d) + minus(shrunk(d), d->gained);
 }
 
-bool deletions_wait(const struct deletions *d)
-{
-    return deletions_lost(d) + swapped(d) > DELETIONS_FEW;
-}
-
 enum deletions_limit deletions_judge(const struct deletions *d, const struct deletions_day *store)
 {
     uint64_t lost = deletions_lost(d);
     uint64_t day = d->day.lost + lost;
     uint64_t had = d->day.since_ms != 0 ? d->day.had : d->had;
     uint64_t all = store->lost + lost;
+    if (d->went_back) {
+        return DELETIONS_WENT_BACK;
+    }
     if (lost == 0) {
         return DELETIONS_PASS;
     }
@@ -176,7 +175,8 @@ enum deletions_limit deletions_judge(const struct deletions *d, const struct del
 
 const char *deletions_limit_name(enum deletions_limit limit)
 {
-    static const char *const names[] = {"none", "folders", "mailbox", "user", "replaced", "store"};
+    static const char *const names[] = {"none",     "folders", "mailbox", "user",
+                                        "replaced", "store",   "uidnext"};
     return names[limit];
 }
 

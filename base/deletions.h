@@ -13,10 +13,6 @@
  * script that encrypts mail leaves as many messages as before, in the same mailboxes. So it counts,
  * too, when many messages of a user are replaced at once.
  *
- * The beginning of an accident looks like an ordinary day. So when more than a few messages go at
- * once, the copy keeps them for DELETIONS_WAIT_MS. If a limit is reached by then, it keeps them
- * all.
- *
  * An ordinary day holds nobody:
  * - Trash and Junk lose as much as they like.
  * - A POP3 client empties the INBOX again and again: it has deleted most of what ever came there,
@@ -29,8 +25,7 @@
 
 #define DELETIONS_DAY_MS        (24u * 3600 * 1000)
 #define DELETIONS_FEW           3u
-#define DELETIONS_WAIT_MS       20000u /* after the last such loss */
-#define DELETIONS_USER_MIN      100u   /* with DELETIONS_USER_PERCENT of the user's messages */
+#define DELETIONS_USER_MIN      100u /* with DELETIONS_USER_PERCENT of the user's messages */
 #define DELETIONS_USER_PERCENT  20u
 #define DELETIONS_USER_MAX      1000u /* whatever the user has */
 #define DELETIONS_MAILBOX_MIN   100u  /* a mailbox with more than that loses half */
@@ -50,6 +45,7 @@ struct deletions_box {
     uint64_t came;       /* those of them that are new since the last look */
     uint64_t had, has;   /* messages */
     uint64_t lost_today; /* before this look */
+    bool went_back;      /* its UIDNEXT has fallen, which no client can do */
     bool gone;           /* the store no longer lists it */
 };
 
@@ -67,7 +63,7 @@ struct deletions {
     uint64_t keeps_replaced, inbox_replaced; /* went while as many new ones came */
     uint32_t folders_had, folders_lost;      /* with mail, without the INBOX */
     bool half;                               /* a large mailbox has lost half of its messages */
-    bool inbox_half;
+    bool inbox_half, went_back;
     bool inbox_kept; /* it still had most of what ever came there */
 };
 
@@ -77,7 +73,8 @@ enum deletions_limit {
     DELETIONS_OF_MAILBOX,
     DELETIONS_OF_USER,
     DELETIONS_REPLACED,
-    DELETIONS_OF_STORE
+    DELETIONS_OF_STORE,
+    DELETIONS_WENT_BACK /* to an old snapshot; any number of messages is too many then */
 };
 
 /* name: UTF-8 with '/'. A folder below Trash is Trash, too. */
@@ -86,8 +83,6 @@ void deletions_init(struct deletions *d, const struct deletions_day *day);
 void deletions_count(struct deletions *d, const struct deletions_box *b);
 /* The messages that count as lost. */
 uint64_t deletions_lost(const struct deletions *d);
-/* May this be the beginning of an accident? */
-bool deletions_wait(const struct deletions *d);
 enum deletions_limit deletions_judge(const struct deletions *d, const struct deletions_day *store);
 const char *deletions_limit_name(enum deletions_limit limit);
 /* Adds what was lost. A new day begins when the last one is over. had: before this loss. */

@@ -623,6 +623,21 @@ const struct command commands[] = {
      .examples = {{"copy restore --store beijing --plan", "what the copies have and lack"},
                   {"copy restore anna --confirm anna --reason DISK", "restore one user"}},
      .run = run_copy_restore},
+    {.words = "undelete",
+     .summary = "bring deleted mail back",
+     .text =
+         "A copy keeps deleted mail for 7 days. This command brings back what users have lost "
+         "since a moment, with folder, flags and date. Name users, or one store for all users "
+         "whose home it is. Each message comes once, and gets a new UID. Nothing is removed.\n\n"
+         "The plan also says what was added or moved since then.",
+     .args = "NAME...",
+     .flags = {"since", "folder", "moved"},
+     PLANS_MAIL,
+     .examples = {{"undelete anna --since 2h --plan", "what anna has lost in two hours"},
+                  {"undelete beijing --since 2026-11-24T14:00Z --moved --confirm beijing --reason "
+                   "ATTACK",
+                   "all users of a store get back what they had then"}},
+     .run = run_undelete},
     {.words = "held list",
      .summary = "the deletions that wait for you",
      .text = "Shows the mailboxes whose messages are missing in their mail store. The store does "
@@ -638,7 +653,8 @@ const struct command commands[] = {
     {.words = "held release",
      .summary = "accept deletions that are held",
      .text = "The messages go out of the record. Name a user, or with --store a mail store whose "
-             "users have all lost mail on purpose. The mail itself is not touched.",
+             "users have all lost mail on purpose. The copies then delete this mail, too, and keep "
+             "it for 7 days: see clusterctl undelete.",
      .args = "[USER]",
      .flags = {"store"},
      .marks = LEADER | DANGER,

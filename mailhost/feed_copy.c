@@ -1,5 +1,5 @@
 /* Joins the copier and the gate (mailhost/copy/) with the feed. A delivered message is copied at
- * once. Any other change may be a deletion, so a visit judges and reports it first. */
+ * once. A visit finds the other changes. */
 #include "mailhost/feed.h"
 
 #include <string.h>
@@ -18,18 +18,18 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     if (!copies(f)) {
         return;
     }
-    if (u->copy.verify_ms > u->clean_ms) {
-        feed_enqueue(f, u, COPIER_REPORT_MS);
-    }
-    copier_verified(&f->copier, &u->copy, u->clean_ms);
-    u->misled = v->reported ? 0 : u->misled + (v->dovecot != NULL);
+    u->misled = v->reported ? 0 : u->misled + (v->dovecot != NULL && !u->copier_looks);
+    u->copier_looks = false;
     if (v->end == VISIT_UNKNOWN_USER || !u->leads) {
         copier_forget(&f->copier, &u->copy);
-    } else if (v->first && !u->copy.awaits_report) {
+        return;
+    }
+    if (v->first) {
         copier_mark(&f->copier, &u->copy, COPY_UNKNOWN);
     } else if (v->reported) {
-        copier_reported(&f->copier, &u->copy, v->digest);
+        copier_reported(&f->copier, &u->copy, v->gained ? COPY_CHANGED : COPY_FLAGS, v->digest);
     }
+    copier_looked(&f->copier, &u->copy, u->clean_ms, v->shrunk);
 }
 
 static void visit_quickly(struct feed *f, struct feed_user *u)
@@ -53,11 +53,6 @@ bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
     return true;
 }
 
-static void on_suspect(struct copier *c, struct copy_user *u)
-{
-    feed_take_hint(c->arg, u->name, u->repair.kind != REPAIR_NONE ? HINT_TOUCH : HINT_EVENT);
-}
-
 static void name_here(struct copier *c, char *name)
 {
     const struct feed *f = c->arg;
@@ -78,14 +73,22 @@ static void compare_in_full(struct feed_user *u)
     }
 }
 
-static void verify(struct copier *c, struct copy_user *copy)
+static void look(struct copier *c, struct copy_user *copy)
 {
+    struct feed *f = c->arg;
     struct feed_user *u = container_of(copy, struct feed_user, copy);
-    if (copy->repair.kind == REPAIR_RESTORE) {
-        compare_in_full(u);
+    if (copy->repair.kind == REPAIR_NONE) {
+        u->copier_looks = true;
+        visit_quickly(f, u);
+    } else if (copy->verify_ms == 0) { /* mail has come home */
+        feed_take_hint(f, u->name, HINT_TOUCH);
+    } else {
+        if (copy->repair.kind == REPAIR_RESTORE) {
+            compare_in_full(u);
+        }
+        u->patient_until_ms = 0;
+        feed_enqueue(f, u, SCHEDULE_REPORT_MS);
     }
-    u->patient_until_ms = 0;
-    feed_enqueue(c->arg, u, COPIER_REPORT_MS);
 }
 
 static void on_copied(struct gate *g, const char *user, bool repaired)
@@ -172,9 +175,8 @@ enum status feed_copy_start(struct feed *f, struct error *e)
     f->copier.config = f->gate.config = &f->config;
     f->copier.tls = f->gate.tls = &f->tls;
     f->copier.problems = &f->problems;
-    f->copier.suspect = on_suspect;
     f->copier.name_here = name_here;
-    f->copier.verify = verify;
+    f->copier.look = look;
     f->gate.name_here = gate_name_here;
     f->copier.uplink = f->gate.uplink = &f->uplink;
     f->gate.copied = on_copied;
@@ -223,4 +225,5 @@ void feed_copy_deinit(struct feed *f)
 {
     takeover_deinit(&f->takeover);
     copier_deinit(&f->copier);
+    gate_deinit(&f->gate);
 }

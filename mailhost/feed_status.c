@@ -22,7 +22,7 @@ static void count_copies(struct sums *n, const struct copy_user *u)
 {
     bool settles = u->copied_ms != 0 && n->now_ms < u->copied_ms + FEED_STATUS_COPIED_MS;
     n->copies += u->since_ms != 0;
-    n->unsure += u->missing || (u->since_ms != 0 && u->copied_ms == 0);
+    n->unsure += u->comparisons > 0 || (u->since_ms != 0 && u->copied_ms == 0);
     take_oldest(&n->copies_oldest_ms, u->since_ms != 0 ? u->since_ms : settles ? u->copied_ms : 0);
 }
 

@@ -76,6 +76,7 @@ enum mail_way {
     MAIL_STRANDED, /* some messages of one mailbox */
     MAIL_FOLDER,   /* a folder that the home never had */
     MAIL_LOST,     /* a folder that the home may have lost */
+    MAIL_KEPT,     /* messages that one mailbox has lost, and the copy has kept */
     MAIL_WAYS
 };
 
@@ -83,15 +84,15 @@ enum mail_way {
 enum mail_end {
     MAIL_END_DONE,
     MAIL_END_AGAIN,        /* done, and the next run has more to do */
-    MAIL_END_HELD,         /* done without the deletions, which wait for an administrator */
-    MAIL_END_DIVERGED,     /* the same, because the copy has mail that the home never had */
+    MAIL_END_WAITS,        /* done. Deletions wait until the copy has reported all new mail */
+    MAIL_END_NOT_KEPT,     /* done. Deletions wait, because the copy could not keep the mail */
+    MAIL_END_DIVERGED,     /* done. The copy has mail that the home never had */
     MAIL_END_FAILED,       /* by Dovecot of either side */
     MAIL_END_LOST,         /* the connection between the feeds */
     MAIL_END_NO_USER,      /* the Dovecot of the copy does not know the user */
     MAIL_END_NOT_HOME,     /* the record has another home of the user */
     MAIL_END_NO_HOME,      /* the record has none */
     MAIL_END_UNSURE,       /* the cluster does not answer, so the gate lets nothing in */
-    MAIL_END_HOME_LOST,    /* the home has lost mail, and the record does not know it yet */
     MAIL_END_REPLACED,     /* home and copy have different INBOXes */
     MAIL_END_SAME_STORAGE, /* home and copy are the same files */
     MAIL_ENDS

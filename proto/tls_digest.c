@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct tls_digest {
     EVP_MD_CTX *context;
@@ -34,6 +35,13 @@ enum status tls_digest_finish(struct tls_digest *d, uint8_t out_sum[TLS_DIGEST_S
 {
     d->failed = d->failed || EVP_DigestFinal_ex(d->context, out_sum, NULL) != 1;
     return d->failed ? STATUS_NO_MEMORY : OK;
+}
+
+void tls_digest_sha1(struct bytes b, uint8_t out_sum[TLS_SHA1_SIZE])
+{
+    if (EVP_Digest(b.data, b.size, out_sum, NULL, EVP_sha1(), NULL) != 1) {
+        memset(out_sum, 0, TLS_SHA1_SIZE);
+    }
 }
 
 void tls_digest_free(struct tls_digest *d)

@@ -17,4 +17,8 @@ void tls_digest_update(struct tls_digest *d, struct bytes b);
 enum status tls_digest_finish(struct tls_digest *d, uint8_t out_sum[TLS_DIGEST_SIZE]);
 void tls_digest_free(struct tls_digest *d); /* NULL is ok */
 
+#define TLS_SHA1_SIZE 20u
+/* Only to compute what another program has computed. All zero if OpenSSL fails. */
+void tls_digest_sha1(struct bytes b, uint8_t out_sum[TLS_SHA1_SIZE]);
+
 #endif

@@ -242,16 +242,12 @@ static const struct problem_row {
      "the mail of this user is not copied to store %n, because no node answers the feed there",
      "check the connection from that mail host to the nodes: clusterctl feed list"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DIVERGED,
-     "store %n has mail of this user that the home never had. New mail is still copied, but "
-     "nothing is deleted there",
+     "store %n has mail of this user that the home never had. New mail is still copied",
      "clusterctl store rejoin %n --plan brings it home. If more comes, find out who delivers "
-     "there: "
-     "mail and logins of this user belong to the home"},
-    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_HOME_LOST,
-     "the mail of this user is not copied to store %n, because the home has lost mail, and the "
-     "record does not know why",
-     "look whether the mail store of the home is complete. clusterctl held list names held "
-     "deletions"},
+     "there: mail and logins of this user belong to the home"},
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NOT_KEPT,
+     "store %n does not follow the deletions of this user, because it cannot keep deleted mail: %n",
+     "run mailfeed configure on that host, and look whether its [copy] kept_directory has room"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_REPLACED,
      "the mail of this user is not copied, because the INBOX at home and that in store %n are two "
      "different mailboxes",
@@ -429,9 +425,9 @@ const char *words_operation_unit(uint32_t kind)
 
 const char *words_mail_end(uint32_t end)
 {
-    static const char *const names[] = {
-        "done",     "again",   "held",   "diverged",  "failed",   "lost",        "no_user",
-        "not_home", "no_home", "unsure", "home_lost", "replaced", "same_storage"};
+    static const char *const names[] = {"done",   "again",    "waits",       "not_kept", "diverged",
+                                        "failed", "lost",     "no_user",     "not_home", "no_home",
+                                        "unsure", "replaced", "same_storage"};
     return end < MAIL_ENDS ? names[end] : "unknown";
 }
 

@@ -120,6 +120,7 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
     }
     h.repair = (uint8_t)c->repair;
     h.repair_ms = a->rows->system.time_ms;
+    h.undelete = undelete_decode(c->repair == REPAIR_RESTORE ? c->undelete : NULL);
     if (h.store != 0 && store != h.store && c->old_host[0] == '\0') {
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }

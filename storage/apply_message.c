@@ -7,7 +7,7 @@
  * An expunged row stays, with its GUID, as long as its tombstone. So one scan finds all changes
  * since a number, and a UID that comes back is recognised. It also stays as long as a store that
  * lags behind has the message. Otherwise the next full comparison of that store would bring the
- * message back.
+ * message back. The cursor of that store counts these rows (`deleted`).
  *
  * Two stores may have different messages under one UID: both took mail while they could not reach
  * each other. The row is that of the store that leads. The other store has a bit in `others`, live
@@ -52,6 +52,18 @@ static void count(struct apply *a, struct mailbox_row *m, struct generation *g, 
     apply_marks_count(a, m, g, uid, row, in);
 }
 
+/* These stores have an expunged message. */
+static void count_deleted(struct mailbox_row *m, const struct generation *g, unsigned slots,
+                          bool in)
+{
+    for (unsigned i = 0; g == &m->current && i < m->cursor_count; i++) {
+        struct cursor_row *c = &m->cursors[i];
+        if ((slots & (1u << c->slot)) != 0) {
+            c->deleted = in ? c->deleted + 1 : c->deleted - 1;
+        }
+    }
+}
+
 static bool same_bytes(struct bytes x, struct bytes y)
 {
     return x.size == y.size && (x.size == 0 || memcmp(x.data, y.data, x.size) == 0);
@@ -66,6 +78,7 @@ static struct message_row as_reported(struct apply *a, const Mq__Message *c, uin
         .keyword_count = (uint8_t)c->n_keywords,
         .slots = (uint16_t)(1u << slot),
         .flags = c->flags,
+        .added_s = (uint32_t)(a->rows->system.time_ms / 1000),
         .modseq = c->modseq,
         .date = c->internal_date,
         .size = c->size,
@@ -166,8 +179,10 @@ static void differ(struct apply *a, struct mailbox_row *m, struct generation *g,
     }
 }
 
-static void bring_back(struct apply *a, struct generation *g, const struct message_row *old)
+static void bring_back(struct apply *a, struct mailbox_row *m, struct generation *g,
+                       const struct message_row *old)
 {
+    count_deleted(m, g, old->slots, false);
     struct key k = key_u32_u64(g->number, old->change);
     if (rows_delete(a->rows, TABLE_TOMBSTONE, &k)) {
         g->tombstones--;
@@ -209,7 +224,7 @@ static void replace(struct apply *a, struct mailbox_row *m, struct generation *g
     put_message(a, &k, row, false);
     count(a, m, g, c->uid, row, true);
     if (old->expunged) {
-        bring_back(a, g, old);
+        bring_back(a, m, g, old);
     }
 }
 
@@ -239,10 +254,12 @@ void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generat
         row.guid = row.guid.size > 0 ? row.guid : old.guid;
         row.hash = row.hash.size > 0 ? row.hash : old.hash;
         row.others = old.others;
+        row.added_s = old.added_s;
     }
     if (!is_new && old.expunged) {
         if ((!leads && old.last_slot != slot) || row.guid.size == 0 ||
             !same_bytes(row.guid, old.guid)) {
+            count_deleted(m, g, row.slots & ~(unsigned)old.slots, true);
             lag_behind(a, &k, &old, slot);
             return;
         }
@@ -263,7 +280,7 @@ void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generat
     put_message(a, &k, &row, is_new);
     count(a, m, g, c->uid, &row, true);
     if (!is_new && old.expunged) {
-        bring_back(a, g, &old);
+        bring_back(a, m, g, &old);
     }
 }
 
@@ -306,6 +323,7 @@ static void expunge(struct apply *a, struct mailbox_row *m, struct generation *g
                                .slots = row->slots,
                                .others = row->others};
     put_message(a, &k, &gone, false);
+    count_deleted(m, g, gone.slots, true);
     put_tombstone(a, m, g, uid);
 }
 
@@ -319,6 +337,7 @@ void apply_message_unmark(struct apply *a, struct mailbox_row *m, struct generat
         return;
     }
     if (row.expunged || (row.others & bit) != 0) {
+        count_deleted(m, g, row.expunged ? row.slots & bit : 0, false);
         row.slots = (uint16_t)(row.slots & ~bit);
         set_others(m, &row, (uint16_t)(row.others & ~bit));
         if (row.expunged && row.change <= g->horizon && (row.slots | row.others) == 0) {
@@ -356,7 +375,7 @@ void apply_message_release(struct apply *a, struct mailbox_row *m, uint32_t uid)
     row.held = false;
     row.change = ++g->change;
     if ((row.slots & (1u << m->lead_slot)) == 0) {
-        expunge(a, m, g, uid, &row, row.last_slot);
+        expunge(a, m, g, uid, &row, m->lead_slot); /* else a report of a copy would bring it back */
         return;
     }
     count(a, m, g, uid, &row, true);

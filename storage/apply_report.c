@@ -9,9 +9,9 @@
  *            generation visible as a whole
  *
  * If the store does not lead the mailbox (apply_store.c), only its marks and its cursor change. If
- * it has lost the mailbox, its marks are removed, whether it leads or not: an unmounted volume
- * looks like that, and a copy elsewhere may then be the only one. The record of the mailbox goes
- * with the last store.
+ * it has lost the mailbox, its marks are removed, whether it leads or not. Only when the user's home
+ * has deleted a mailbox, its messages are expunged, and the copies follow (`deleted_ms`). The record
+ * of the mailbox goes with the last store.
  *
  * Two stores may have different messages under one UID. That refuses no page: the store that leads
  * is right, and the answer tells the other one how many differ (apply_message.c).
@@ -374,8 +374,12 @@ static bool make_target(struct apply *a, struct page *p)
     if (p->cursor == NULL) {
         p->cursor = new_cursor(m, p->store);
     }
+    if (p->leads && (m->current.number == 0 || p->lead != LEAD_OWN)) {
+        m->lead_uid = p->c->uidnext;
+    }
     if (p->leads) {
         m->lead_slot = p->cursor->slot;
+        m->deleted_ms = 0;
     }
     if (m->current.number == 0) {
         begin_generation(a, &m->current, p->c->uidvalidity, a->rows->system.change_floor);
@@ -501,7 +505,7 @@ static void recount_cursors(struct mailbox_row *m)
         bool brought = c->slot == m->pending_slot;
         c->messages = c->sole_messages = brought ? m->current.messages : 0;
         c->bytes = c->sole_bytes = brought ? m->current.bytes : 0;
-        c->diverged = c->missing_ms = c->mark_messages = 0;
+        c->diverged = c->deleted = c->missing_ms = c->mark_messages = 0;
         c->mark_uid = 0;
         if (!mailbox_cursor_live(m, c)) {
             mailbox_cursor_remove(m, c->slot);
@@ -520,6 +524,7 @@ static void show_pending(struct apply *a, struct mailbox_row *m)
     m->current.horizon = change; /* whoever followed the old one lists the new one whole */
     memset(&m->pending, 0, sizeof(m->pending));
     m->held_messages = 0;
+    m->lead_uid = m->current.uidnext;
     recount_cursors(m);
     for (unsigned i = 0; i < m->cursor_count; i++) {
         if (m->cursors[i].uidvalidity != m->current.uidvalidity) {
@@ -599,17 +604,23 @@ static struct job_row job_for(const struct mailbox_row *m, enum job_kind kind, u
 
 /* The mailbox stays without the marks of this store. If this store led it, another one that has it
  * leads now. When there is none, the next store that reports the mailbox leads it. */
-static void leave_record(struct apply *a, struct mailbox_row *m, uint8_t slot, const char *user,
-                         bool last)
+static void leave_record(struct apply *a, struct mailbox_row *m, const struct cursor_row *own,
+                         const char *user, bool last)
 {
-    struct job_row j = job_for(m, last ? JOB_HOLD_SLOT : JOB_CLEAR_SLOT, slot, user);
-    rows_job_new(a->rows, &j);
     struct owner_row owner;
-    m->clearing = (uint16_t)(m->clearing | (1u << slot));
+    bool known = apply_owner_get(a, apply_text(user), &owner);
+    /* A new home that has not compared the mailbox yet may have lost it as a copy. */
+    bool deletes = !last && own->store == owner.home.store && m->lead_slot == own->slot &&
+                   (own->compared || m->current.messages == 0);
+    enum job_kind kind = last ? JOB_HOLD_SLOT : deletes ? JOB_DELETE_SLOT : JOB_CLEAR_SLOT;
+    struct job_row j = job_for(m, kind, own->slot, user);
+    rows_job_new(a->rows, &j);
+    m->deleted_ms = deletes ? a->rows->system.time_ms : m->deleted_ms;
+    m->clearing = (uint16_t)(m->clearing | (1u << own->slot));
     m->current.change++;
-    if (m->lead_slot == slot) {
+    if (m->lead_slot == own->slot) {
         take_over(a, m);
-        if (!last && apply_owner_get(a, apply_text(user), &owner)) {
+        if (!last && known) {
             apply_lead_pass(m, owner.home.store);
         }
     }
@@ -646,7 +657,7 @@ struct mailbox_row *apply_mailbox_lost(struct apply *a, struct mailbox_row *m,
         hold_lead(a, m, user);
         return m;
     }
-    leave_record(a, m, own->slot, user, last); /* the cursor goes when its marks are cleared */
+    leave_record(a, m, own, user, last); /* the cursor goes when its marks are cleared */
     return m;
 }
 

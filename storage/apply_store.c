@@ -158,6 +158,9 @@ enum lead apply_lead(struct apply *a, struct mailbox_row *m, const struct cursor
                      uint32_t store, uint32_t home)
 {
     const struct cursor_row *lead = m == NULL ? NULL : mailbox_lead(m);
+    if (m != NULL && m->deleted_ms != 0 && home != 0) { /* only a home brings it back */
+        return store == home ? LEAD_TAKES : LEAD_FOLLOWS;
+    }
     if (store != home && m != NULL && mailbox_cursor_find(m, home) != NULL) {
         return LEAD_FOLLOWS;
     }
@@ -180,6 +183,7 @@ void apply_lead_pass(struct mailbox_row *m, uint32_t home)
         next = mailbox_cursor_live(m, &m->cursors[i]) ? &m->cursors[i] : NULL;
     }
     m->lead_slot = next->slot;
+    m->lead_uid = m->current.uidnext;
     cursor_restart(next); /* as a follower it only moved its marks */
 }
 

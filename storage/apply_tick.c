@@ -253,8 +253,10 @@ static enum progress clear_slot(struct apply *a, struct job_row *j, uint32_t *le
         apply_held_begin(a, m, lead->store);
     }
     bool more = apply_job_uids(a, j, uids, max, &n);
+    bool holds = leads || j->kind == JOB_HOLD_SLOT;
+    bool deletes = j->kind == JOB_DELETE_SLOT && m->deleted_ms != 0; /* it may be back */
     for (uint32_t i = 0; i < n && a->rows->failed == OK; i++) {
-        apply_message_unmark(a, m, &m->current, uids[i], j->slot, leads, j->kind != JOB_CLEAR_SLOT);
+        apply_message_unmark(a, m, &m->current, uids[i], j->slot, leads || deletes, holds);
         *left -= 4;
     }
     if (!more && !leads) {
@@ -298,6 +300,7 @@ static enum progress work_on(struct apply *a, struct job_row *j, uint32_t *left)
         case JOB_CLEAR_SLOT:
         case JOB_HOLD_SLOT:
         case JOB_HOLD_LEAD:
+        case JOB_DELETE_SLOT:
             return clear_slot(a, j, left);
         case JOB_RELEASE_HELD:
             return apply_held_release_step(a, j, left);

@@ -22,6 +22,10 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->repair = row->repair;
         h->repair_ms = row->repair_ms;
         h->arrived = row->arrived;
+        h->undelete = row->undelete.since_ms != 0 ? query_alloc(q, sizeof(*h->undelete)) : NULL;
+    }
+    if (h != NULL && h->undelete != NULL) {
+        undelete_encode(&row->undelete, h->undelete);
     }
     return h;
 }

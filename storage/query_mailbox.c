@@ -39,6 +39,7 @@ static Mq__StoreCursor *make_cursor(struct query *q, const struct mailbox_row *m
     c->lead = row->slot == m->lead_slot;
     c->sole_messages = row->sole_messages;
     c->diverged = row->diverged;
+    c->deleted = row->deleted;
     c->missing_ms = row->missing_ms;
     return c;
 }
@@ -63,6 +64,7 @@ static Mq__Mailbox *make_mailbox(struct query *q, const struct mailbox_row *m, c
     b->change = m->current.change;
     b->horizon = m->current.horizon;
     b->held_messages = m->held_messages;
+    b->deleted_ms = m->deleted_ms;
     b->stores = query_alloc(q, SLOTS_MAX * sizeof(*b->stores));
     for (unsigned i = 0; b->stores != NULL && i < m->cursor_count; i++) {
         Mq__StoreCursor *c =
@@ -313,6 +315,19 @@ static Mq__MessageRow *make_message(struct query *q, uint32_t uid, const struct 
     return q->failed == OK ? r : NULL;
 }
 
+/* See QueryMessages.surplus. */
+static bool is_surplus(const struct mailbox_row *m, const struct names *n, const char *store,
+                       uint32_t uid, const struct message_row *row)
+{
+    bool has = false;
+    for (unsigned slot = 0; slot < SLOTS_MAX; slot++) {
+        has = has || ((row->slots & (1u << slot)) != 0 && n->of_slot[slot] != NULL &&
+                      strcmp(n->of_slot[slot], store) == 0);
+    }
+    bool unreported = !row->held && uid >= m->lead_uid && (row->slots & (1u << m->lead_slot)) == 0;
+    return has && (row->expunged || unreported);
+}
+
 enum status query_messages(struct query *q, const Mq__QueryMessages *c)
 {
     struct mailbox_row m;
@@ -342,13 +357,16 @@ enum status query_messages(struct query *q, const Mq__QueryMessages *c)
     for (; s == OK && q->failed == OK && key.size == 8 && get_be32(key.data) == m.current.number;
          s = env_cursor_next(rows, &key, &value)) {
         query_fail(q, message_row_decode(value, &row));
-        if (q->failed != OK || (row.expunged && !c->expunged)) {
+        uint32_t uid = get_be32(key.data + 4);
+        if (q->failed != OK || (row.expunged && !c->expunged) ||
+            (row.expunged ? (uint64_t)row.date / 1000 : row.added_s) < c->changed_ms / 1000 ||
+            (c->surplus[0] != '\0' && !is_surplus(&m, &names, c->surplus, uid, &row))) {
             continue;
         }
         if (!query_room(q, q->result.n_messages, limit)) {
             break;
         }
-        Mq__MessageRow *r = make_message(q, get_be32(key.data + 4), &row, &names);
+        Mq__MessageRow *r = make_message(q, uid, &row, &names);
         if (r != NULL) {
             q->result.messages[q->result.n_messages++] = r;
         }

@@ -262,6 +262,11 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
         w32(&p, r->moves_to);
         w8(&p, r->home.arrived);
     }
+    if (r->home.repair != 0 && r->home.undelete.since_ms != 0) {
+        w64(&p, r->home.undelete.since_ms);
+        w64(&p, r->home.undelete.folder);
+        w8(&p, r->home.undelete.moved);
+    }
     return (size_t)(p.at - out);
 }
 
@@ -284,6 +289,10 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.repair = more ? r8(&e) : 0;
     out_r->moves_to = more ? r32(&e) : 0;
     out_r->home.arrived = more && r8(&e) != 0;
+    more = e.left > 0;
+    out_r->home.undelete.since_ms = more ? r64(&e) : 0;
+    out_r->home.undelete.folder = more ? r64(&e) : 0;
+    out_r->home.undelete.moved = more && r8(&e) != 0;
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
 }
 
@@ -315,6 +324,7 @@ size_t message_row_encode(const struct message_row *r, uint8_t *out)
     w8(&p, r->last_slot);
     w16(&p, r->slots);
     w32(&p, r->flags);
+    w32(&p, r->added_s);
     w64(&p, r->change);
     w64(&p, r->modseq);
     w64(&p, (uint64_t)r->date);
@@ -350,6 +360,7 @@ enum status message_row_decode(struct bytes b, struct message_row *out_r)
     out_r->last_slot = r8(&e);
     out_r->slots = r16(&e);
     out_r->flags = r32(&e);
+    out_r->added_s = r32(&e);
     out_r->change = r64(&e);
     out_r->modseq = r64(&e);
     out_r->date = (int64_t)r64(&e);
@@ -465,7 +476,7 @@ enum status allowance_row_decode(struct bytes b, struct allowance_row *out_r)
 static bool names_user(enum job_kind kind)
 {
     return kind == JOB_FORGET_STORE || kind == JOB_HOLD_SLOT || kind == JOB_RELEASE_HELD ||
-           kind == JOB_REMOVE_USER || kind == JOB_HOLD_LEAD;
+           kind == JOB_REMOVE_USER || kind == JOB_HOLD_LEAD || kind == JOB_DELETE_SLOT;
 }
 
 size_t job_row_encode(const struct job_row *r, uint8_t *out)
@@ -496,7 +507,7 @@ enum status job_row_decode(struct bytes b, struct job_row *out_r)
     if (guid.size > 0) {
         memcpy(out_r->guid, guid.data, guid.size);
     }
-    if (kind < JOB_DROP_GENERATION || kind > JOB_HOLD_LEAD) {
+    if (kind < JOB_DROP_GENERATION || kind > JOB_DELETE_SLOT) {
         return STATUS_CORRUPT;
     }
     out_r->kind = (enum job_kind)kind;
@@ -568,6 +579,7 @@ static void write_cursor(struct pen *p, const struct cursor_row *c)
     w64(p, c->sole_messages);
     w64(p, c->sole_bytes);
     w64(p, c->diverged);
+    w64(p, c->deleted);
     w64(p, c->missing_ms);
     w32(p, c->mark_uid);
     w64(p, c->mark_ms);
@@ -594,6 +606,7 @@ static void read_cursor(struct eye *e, struct cursor_row *c)
     c->sole_messages = r64(e);
     c->sole_bytes = r64(e);
     c->diverged = r64(e);
+    c->deleted = r64(e);
     c->missing_ms = r64(e);
     c->mark_uid = r32(e);
     c->mark_ms = r64(e);
@@ -613,6 +626,8 @@ size_t mailbox_row_encode(const struct mailbox_row *r, uint8_t *out)
     w16(&p, r->clearing);
     w64(&p, r->taker);
     w64(&p, r->pending_ms);
+    w64(&p, r->deleted_ms);
+    w32(&p, r->lead_uid);
     write_generation(&p, &r->current);
     write_generation(&p, &r->pending);
     for (unsigned i = 0; i < r->cursor_count; i++) {
@@ -643,6 +658,8 @@ enum status mailbox_row_decode(struct bytes key, struct bytes b, struct mailbox_
     out_r->clearing = r16(&e);
     out_r->taker = r64(&e);
     out_r->pending_ms = r64(&e);
+    out_r->deleted_ms = r64(&e);
+    out_r->lead_uid = r32(&e);
     read_generation(&e, &out_r->current);
     read_generation(&e, &out_r->pending);
     if (out_r->cursor_count > SLOTS_MAX) {

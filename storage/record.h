@@ -48,6 +48,7 @@
 #include "base/buffer.h"
 #include "base/identity.h"
 #include "base/status.h"
+#include "proto/undelete.h"
 #include "storage/digest.h"
 
 enum table {
@@ -174,9 +175,10 @@ struct home {
     uint32_t next;       /* the store that becomes the home when its feed is ready; 0: none */
     uint64_t generation; /* the first home has 1; that of the next home will be one higher */
     uint64_t since_ms;
-    uint8_t repair;     /* enum repair of proto/states.h */
-    uint64_t repair_ms; /* when it was ordered */
-    bool arrived;       /* it was the home in the shard that the user had before */
+    uint8_t repair;           /* enum repair of proto/states.h */
+    uint64_t repair_ms;       /* when it was ordered */
+    struct undelete undelete; /* belongs to the repair */
+    bool arrived;             /* it was the home in the shard that the user had before */
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -193,7 +195,7 @@ struct owner_row {
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (82u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (99u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */
@@ -270,6 +272,7 @@ struct cursor_row {
     uint64_t sole_messages;
     uint64_t sole_bytes;
     uint64_t diverged;   /* UIDs under which the store has another message than the record */
+    uint64_t deleted;    /* expunged messages that the store still has */
     uint64_t missing_ms; /* since when it lacks messages of the record; 0: it has all */
     /* A mark, so that a copy that always lacks the newest messages has an age: how many messages
      * below this UID, which came before this time, it still lacks. */
@@ -291,6 +294,8 @@ struct mailbox_row {
     uint64_t held_ms; /* 0: none */
     uint32_t held_store;
     uint64_t held_messages;
+    uint64_t deleted_ms; /* when the home deleted the mailbox, which copies still have; 0: never */
+    uint32_t lead_uid;   /* the store that leads has given out the UIDs from here on by itself */
     struct generation current;
     struct generation pending; /* a new UIDVALIDITY, invisible until whole */
     struct cursor_row cursors[SLOTS_MAX];
@@ -305,6 +310,7 @@ struct message_row {
     /* Stores that have another message under this UID, by its GUID. The record has none of it. */
     uint16_t others;
     uint32_t flags;
+    uint32_t added_s; /* replicated time of its first report */
     uint64_t change;
     uint64_t modseq;
     int64_t date; /* expunged: replicated time of it */
@@ -348,7 +354,8 @@ enum job_kind {
     JOB_HOLD_SLOT = 4,    /* as CLEAR_SLOT, but messages that no store has any more are held */
     JOB_RELEASE_HELD = 5, /* of one mailbox */
     JOB_REMOVE_USER = 6,
-    JOB_HOLD_LEAD = 7 /* the home has lost the mailbox, and others have it: all messages are held */
+    JOB_HOLD_LEAD = 7,  /* the home has lost the mailbox, and others have it: its mail is held */
+    JOB_DELETE_SLOT = 8 /* as CLEAR_SLOT, but the home has deleted it: its mail is expunged */
 };
 struct job_row {
     enum job_kind kind;

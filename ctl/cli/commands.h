@@ -144,6 +144,7 @@ enum status run_copy_status(struct ctl *c);
 enum status run_copy_seed(struct ctl *c);
 enum status run_copy_repair(struct ctl *c);
 enum status run_copy_restore(struct ctl *c);
+enum status run_undelete(struct ctl *c);
 enum status run_home_list(struct ctl *c);
 enum status run_home_show(struct ctl *c);
 enum status run_home_set(struct ctl *c);

@@ -67,8 +67,11 @@ const struct option_row option_rows[] = {
     ROW("priority", 0, false, OPTION_TEXT, priority, "CLASS", "priority class of the user"),
     ROW("messages", 0, false, OPTION_YES, messages, NULL, "show the messages too"),
     ROW("since", 0, false, OPTION_TEXT, since, "POINT",
-        "show what came after this: a change number of a mailbox; for events an age (10m) or a "
-        "time in UTC"),
+        "what came after this: an age (10m) or a time in UTC; for mailbox changes a change "
+        "number"),
+    ROW("folder", 0, false, OPTION_TEXT, folder, "NAME", "only this folder, with / between levels"),
+    ROW("moved", 0, false, OPTION_YES, moved, NULL,
+        "also mail that lies in another folder now; it is then in both"),
     ROW("nagios", 0, false, OPTION_YES, nagios, NULL,
         "print one line, and use the exit codes 0 to 3 of a Nagios check"),
     ROW("watch", 0, false, OPTION_YES, watch, NULL, "look again and again, and print each look"),

@@ -39,7 +39,8 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     const char *from, *out, *ca, *to, *user, *priority, *role, *name, *prefix, *site, *store;
     const char *old_host, *address, *log_key, *durability;
     uint64_t for_ms;
-    bool no_wait;
+    bool no_wait, moved;
+    const char *folder;
     struct option_list sans;
     const char *since; /* a change number, or a moment */
     bool follow, nagios, watch, exit_when_healthy;

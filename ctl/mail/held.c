@@ -101,6 +101,8 @@ enum status run_held_list(struct ctl *c)
         screen_note(h.s,
                     "if the mail is still on the disk, repair the mail server: it is reported "
                     "again by itself");
+        screen_note(h.s,
+                    "if it is lost there, and should not be: clusterctl copy restore USER --plan");
         screen_note(h.s, "if it was deleted on purpose: clusterctl held release USER --plan");
     }
     buffer_deinit(&h.list);
@@ -150,7 +152,10 @@ static enum status release_make(struct plan *p, void *arg)
                    COUNT(h->messages, "message", "messages"), COUNT(h->n, "mailbox", "mailboxes"),
                    COUNT(h->users, "user", "users"), h->messages == 1 ? "goes" : "go");
     show_users(h, p->s);
-    screen_note(p->s, "the mail itself is not touched: a store that still has it reports it again");
+    screen_note(
+        p->s,
+        "the copies then delete this mail, too. For 7 days clusterctl undelete can bring it "
+        "back");
     return OK;
 }
 

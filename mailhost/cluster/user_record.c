@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#define NEW_MS 600000u
-
 static void on_answer(struct call *c);
 
 /* last: the page before; NULL: this is the first. */
@@ -19,6 +17,7 @@ static enum status ask_page(struct user_record *r, const Mq__QueryResult *last)
                                                  (uint8_t *)(uintptr_t)r->mailbox->bytes};
         messages.after_uid = last != NULL ? last->messages[last->n_messages - 1]->message->uid : 0;
         messages.expunged = true;
+        messages.surplus = r->surplus != NULL ? (char *)r->surplus : messages.surplus;
         q.body_case = MQ__QUERY__BODY_MESSAGES;
         q.messages = &messages;
     } else {
@@ -80,9 +79,4 @@ const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store
         }
     }
     return NULL;
-}
-
-bool user_record_is_new(const Mq__QueryResult *r)
-{
-    return r->home != NULL && r->home->arrived && r->applied_ms < r->home->since_ms + NEW_MS;
 }

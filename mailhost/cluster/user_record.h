@@ -17,6 +17,7 @@ struct user_record {
     struct uplink *uplink;
     const char *user;
     const struct uuid *mailbox; /* NULL: all of them */
+    const char *surplus;        /* see QueryMessages; NULL: all messages */
     /* Returns whether it wants the next page. */
     bool (*page)(struct user_record *r, const Mq__QueryResult *result);
     void (*done)(struct user_record *r, enum status status);
@@ -32,8 +33,5 @@ bool user_record_page_valid(const struct user_record *r, const Mq__QueryResult *
 enum status user_record_confirm(struct call *call, struct uplink *uplink, Mq__HomeConfirm *m);
 /* The row of a store that has the mailbox now, or NULL. */
 const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store);
-/* True while the record of a user who has come from another shard is new. It cannot show yet that
- * the home has lost mail, so nothing is deleted at the copy. */
-bool user_record_is_new(const Mq__QueryResult *r);
 
 #endif

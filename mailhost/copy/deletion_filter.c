@@ -7,11 +7,11 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "mailhost/helper/doveadm_command.h"
 
-void deletion_filter_init(struct deletion_filter *b, const struct deletion_filter_mailbox *known,
-                          size_t n, bool held)
+void deletion_filter_init(struct deletion_filter *b, const struct deletion_filter_rules *rules)
 {
-    *b = (struct deletion_filter){.known = known, .known_n = n, .held = held};
+    *b = (struct deletion_filter){.rules = *rules};
     dsync_stream_init(&b->home);
     dsync_stream_init(&b->copy);
     buffer_init(&b->states, DELETION_FILTER_FOLDERS_MAX * sizeof(struct deletion_filter_folder));
@@ -57,21 +57,21 @@ static enum status pass(struct deletion_filter *b, const struct dsync_item *item
     return buffer_append(out, item->raw.data, item->raw.size);
 }
 
+static struct bytes bytes_of(const char *text)
+{
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
+
+static bool contains(struct bytes value, const char *text)
+{
+    return value.size > 0 && memmem(value.data, value.size, text, strlen(text)) != NULL;
+}
+
 /* ---- folders ---- */
 
 #define GUID_DIGITS (UUID_TEXT_SIZE - 1)
 
-static bool read_guid(struct bytes value, struct uuid *out_guid)
-{
-    char text[UUID_TEXT_SIZE] = "";
-    if (value.size == GUID_DIGITS) {
-        memcpy(text, value.data, GUID_DIGITS);
-    }
-    return uuid_parse(text, out_guid);
-}
-
-/* The GUID is the first member of struct deletion_filter_folder and of struct
- * deletion_filter_mailbox. */
+/* The GUID is the first member of struct deletion_filter_folder. */
 static int compare_guids(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct uuid));
@@ -97,13 +97,6 @@ static const struct deletion_filter_folder *find(const struct buffer *folders,
                                         sizeof(struct deletion_filter_folder), compare_guids);
 }
 
-static const struct deletion_filter_mailbox *find_known(const struct deletion_filter *b,
-                                                        const struct uuid *guid)
-{
-    return b->known_n == 0 ? NULL
-                           : bsearch(guid, b->known, b->known_n, sizeof(*b->known), compare_guids);
-}
-
 /* A node of a tree. Directories without mail have no GUID. */
 static enum status add_node(struct deletion_filter *b, struct buffer *tree,
                             const struct dsync_item *item)
@@ -114,7 +107,7 @@ static enum status add_node(struct deletion_filter *b, struct buffer *tree,
         return OK;
     }
     f.name_n = (uint32_t)name.size;
-    if (!read_guid(item->value[ITEM_MAILBOX], &f.guid) || name.size == 0 ||
+    if (!dsync_uuid(item->value[ITEM_MAILBOX], &f.guid) || name.size == 0 ||
         !dsync_number(item->value[ITEM_UIDNEXT], &f.uidnext)) {
         return STATUS_MALFORMED;
     }
@@ -127,68 +120,34 @@ static struct bytes name_of(const struct deletion_filter *b, const struct deleti
     return (struct bytes){b->names.data + f->name_at, f->name_n};
 }
 
-/* For a sentence. */
-static const char *folder_name(const struct deletion_filter *b, const struct uuid *guid,
-                               char out[TEXT_NAME_SIZE])
-{
-    static const char separator[] = "\001t";
-    char text[DELETION_FILTER_WHY_MAX], shown[TEXT_NAME_SIZE];
-    const struct deletion_filter_folder *f = find(&b->copy_tree, guid);
-    f = f != NULL ? f : find(&b->home_tree, guid);
-    uuid_format(guid, text);
-    struct bytes name = f == NULL ? (struct bytes){0} : name_of(b, f);
-    for (size_t i = 0, n = 0; i < name.size && n < sizeof(text) - 1; i++) {
-        bool separates = i + 1 < name.size && memcmp(name.data + i, separator, 2) == 0;
-        text[n++] = separates ? '/' : (char)name.data[i];
-        text[n] = '\0';
-        i += separates;
-    }
-    snprintf(out, TEXT_NAME_SIZE, "%s", text_name(text, shown)); /* it may return `text` */
-    return out;
-}
+/* ---- the totals of a mailbox ---- */
 
-/* ---- what the home has lost ---- */
-
-/* Since the record was written. */
-static uint64_t lost_since(const struct deletion_filter_mailbox *known,
-                           const struct deletion_filter_folder *now)
-{
-    if (known == NULL) {
-        return 0;
-    }
-    int64_t then = (int64_t)known->home_uidnext - (int64_t)known->home_messages;
-    int64_t gone = (int64_t)now->uidnext - (int64_t)now->messages;
-    return gone > then ? (uint64_t)(gone - then) : 0;
-}
-
-/* The totals at home after the last run. Without a common message, dsync compares all. */
+/* Without a common message, dsync compares all. */
 static enum status on_state(struct deletion_filter *b, const struct dsync_item *item,
                             struct buffer *out)
 {
     struct deletion_filter_folder f = {0};
     uint64_t last_uid;
-    if (!read_guid(item->value[ITEM_MAILBOX], &f.guid) ||
-        !dsync_number(item->value[ITEM_LAST_UID], &last_uid) || last_uid >= UINT32_MAX ||
-        !dsync_number(item->value[ITEM_LAST_MESSAGES], &f.messages) || f.messages > UINT32_MAX) {
+    if (!dsync_uuid(item->value[ITEM_MAILBOX], &f.guid) ||
+        !dsync_number(item->value[ITEM_LAST_UID], &last_uid) || last_uid >= UINT32_MAX) {
         return STATUS_MALFORMED;
     }
-    f.uidnext = last_uid + 1;
-    enum status status = OK;
-    if (last_uid > 0) {
-        b->lost += lost_since(find_known(b, &f.guid), &f);
-        status = buffer_append(&b->states, &f, sizeof(f));
+    if (last_uid == 0) {
+        return OK; /* it says nothing, and could replace a state that we have noted */
     }
+    enum status status = buffer_append(&b->states, &f, sizeof(f));
     return status != OK ? status : pass(b, item, out);
 }
 
 static enum status read_box(const struct dsync_item *item, struct deletion_filter_folder *out_box)
 {
     struct deletion_filter_folder f = {0};
-    if (!read_guid(item->value[ITEM_MAILBOX], &f.guid) ||
+    if (!dsync_uuid(item->value[ITEM_MAILBOX], &f.guid) ||
         !dsync_number(item->value[ITEM_UIDNEXT], &f.uidnext) || f.uidnext > UINT32_MAX ||
         !dsync_number(item->value[ITEM_MESSAGES], &f.messages) || f.messages > f.uidnext) {
         return STATUS_MALFORMED;
     }
+    (void)dsync_number(item->value[ITEM_HIGHESTMODSEQ], &f.modseq);
     *out_box = f;
     return OK;
 }
@@ -197,79 +156,12 @@ static enum status on_box(struct deletion_filter *b, const struct dsync_item *it
                           struct buffer *out)
 {
     enum status status = read_box(item, &b->home_box);
-    if (status != OK) {
-        return status;
-    }
-    struct bytes modseq = item->value[ITEM_HIGHESTMODSEQ];
-    snprintf(b->home_modseq, sizeof(b->home_modseq), "%.*s", (int)modseq.size,
-             (const char *)modseq.data);
-    const struct deletion_filter_mailbox *known = find_known(b, &b->home_box.guid);
-    const struct deletion_filter_folder *state = find(&b->states, &b->home_box.guid);
-    b->lost -= state == NULL ? 0 : lost_since(known, state);
-    b->lost += lost_since(known, &b->home_box);
     b->copy_box = (struct deletion_filter_folder){0};
-    b->mode = DELETION_FILTER_JUDGE;
-    return pass(b, item, out);
-}
-
-static enum status judge_losses(struct deletion_filter *b,
-                                const struct deletion_filter_folder *state)
-{
-    char name[TEXT_NAME_SIZE];
-    const struct deletion_filter_folder *box = &b->home_box;
-    if (state != NULL && b->copy_box.messages > state->messages) {
-        return end_run(b, DELETION_FILTER_STALE,
-                       "%s still has messages in the copy that the home lost before the last run",
-                       folder_name(b, &box->guid, name));
-    }
-    const struct deletion_filter_mailbox *known = find_known(b, &box->guid);
-    if (known == NULL) {
-        return end_run(b, DELETION_FILTER_HOME_LOST,
-                       "the home has %s, and the record does not know that",
-                       folder_name(b, &box->guid, name));
-    }
-    if (box->uidnext < known->home_uidnext) {
-        return end_run(b, DELETION_FILTER_HOME_LOST,
-                       "UIDNEXT of %s is %" PRIu64 " at home, and %" PRIu32 " in the record",
-                       folder_name(b, &box->guid, name), box->uidnext, known->home_uidnext);
-    }
-    if (lost_since(known, box) > 0 && b->lost > DELETION_FILTER_SLACK) {
-        return end_run(b, DELETION_FILTER_HOME_LOST,
-                       "%" PRIu64
-                       " messages that the record has at home are gone there, "
-                       "the last ones from %s",
-                       b->lost, folder_name(b, &box->guid, name));
-    }
-    b->mode = DELETION_FILTER_PASS;
-    return OK;
-}
-
-/* Before the first change of a mailbox. BUSY: the messages of the copy are needed. */
-static enum status judge(struct deletion_filter *b)
-{
-    const struct deletion_filter_folder *state = find(&b->states, &b->home_box.guid);
-    if (!uuid_equal(&b->home_box.guid, &b->copy_box.guid)) {
-        return STATUS_MALFORMED; /* the home must have seen the copy's totals */
-    }
-    if (b->copy_box.messages == 0) {
-        b->mode = DELETION_FILTER_PASS;
-        return OK;
-    }
-    if (!b->held) {
-        return judge_losses(b, state);
-    }
-    /* With a state, the list has only what has changed since, and dsync fails if it has more. */
-    if (state != NULL) {
-        b->mode = DELETION_FILTER_DROP;
-        return OK;
-    }
-    b->mode = DELETION_FILTER_FILL;
-    buffer_clear(&b->fill);
+    b->filling = FILL_UNKNOWN;
+    b->last_uid = b->fill_uid = 0;
     b->fill_at = 0;
-    b->fill_uid = 0;
-    b->wanted = b->home_box.guid;
-    b->asking = true;
-    return STATUS_BUSY;
+    buffer_clear(&b->fill);
+    return status != OK ? status : pass(b, item, out);
 }
 
 /* ---- the changes of a mailbox ---- */
@@ -311,54 +203,90 @@ static enum status fill_up(struct deletion_filter *b, uint64_t uid, bool at, str
         }
         const uint8_t *line_end = memchr(guid, '\n', (size_t)(end - guid));
         b->fill_at = (size_t)(line_end - b->fill.data) + 1;
-        if (next < uid || at) {
+        if (next > b->last_uid && (next < uid || at)) {
             status = write_saved(b, next, (struct bytes){guid, (size_t)(line_end - guid)}, out);
         }
     }
     return status;
 }
 
+/* The home's list goes on with `uid`. BUSY: it has a gap, in which the copy may have messages. */
+static enum status fill_gap(struct deletion_filter *b, uint64_t uid, bool at, struct buffer *out)
+{
+    bool gap = (at || uid > b->last_uid + 1) && b->last_uid + 1 < b->copy_box.uidnext;
+    if (b->filling == FILL_UNKNOWN && gap && b->copy_box.messages > 0) {
+        b->filling = FILL_ASKED;
+        b->wanted = b->home_box.guid;
+        return STATUS_BUSY;
+    }
+    return fill_up(b, uid, at, out);
+}
+
 #define FLAGS_ALL 0x1fu /* without \Recent */
 
-/* A message that both sides have, in a run without a state. */
-static enum status pass_flags(struct deletion_filter *b, const struct dsync_item *item,
+/* whole: all flags count as changed. */
+static enum status pass_flags(struct deletion_filter *b, const struct dsync_item *item, bool whole,
                               struct buffer *out)
 {
-    char flags[16] = "", added[16], removed[16];
+    char flags[16] = "", added[16], removed[16], modseq[24];
     struct bytes value[ITEM_FIELDS];
     memcpy(value, item->value, sizeof(value));
+    snprintf(modseq, sizeof(modseq), "%" PRIu64,
+             whole ? b->home_box.modseq : b->copy_box.modseq + 1);
+    value[ITEM_MODSEQ] = bytes_of(modseq);
     if (value[ITEM_FLAGS].size > 0 && value[ITEM_FLAGS].size < sizeof(flags)) {
         memcpy(flags, value[ITEM_FLAGS].data, value[ITEM_FLAGS].size);
     }
     unsigned has = (unsigned)strtoul(flags, NULL, 16) & FLAGS_ALL;
-    int added_n = snprintf(added, sizeof(added), "%x", has);
-    int removed_n = snprintf(removed, sizeof(removed), "%x", FLAGS_ALL & ~has);
-    value[ITEM_FLAGS_ADDED] = (struct bytes){(uint8_t *)added, (size_t)added_n};
-    value[ITEM_FLAGS_REMOVED] = (struct bytes){(uint8_t *)removed, (size_t)removed_n};
-    value[ITEM_MODSEQ] = (struct bytes){(uint8_t *)b->home_modseq, strlen(b->home_modseq)};
+    snprintf(added, sizeof(added), "%x", has);
+    snprintf(removed, sizeof(removed), "%x", FLAGS_ALL & ~has);
+    value[ITEM_FLAGS_ADDED] = whole ? bytes_of(added) : value[ITEM_FLAGS_ADDED];
+    value[ITEM_FLAGS_REMOVED] = whole ? bytes_of(removed) : value[ITEM_FLAGS_REMOVED];
     return dsync_stream_write(&b->home, 'C', value, out);
+}
+
+/* Dovecot panics at a GUID that it cannot read. */
+static enum status on_expunge(struct deletion_filter *b, const struct dsync_item *item,
+                              struct buffer *out)
+{
+    struct deletion d = {.mailbox = b->home_box.guid, .uid = (uint32_t)b->last_uid};
+    bool named = dsync_uuid(item->value[ITEM_GUID], &d.guid);
+    if (!named && item->value[ITEM_GUID].data != NULL) {
+        return STATUS_MALFORMED;
+    }
+    if (named && b->rules.left_out != NULL && d.uid < b->copy_box.uidnext) {
+        b->rules.left_out(b->rules.arg, &d);
+    }
+    return b->rules.deletes ? pass(b, item, out) : OK;
 }
 
 static enum status on_change(struct deletion_filter *b, const struct dsync_item *item,
                              struct buffer *out)
 {
-    uint64_t uid = UINT64_MAX;
+    uint64_t uid = UINT64_MAX, modseq;
     struct bytes type = item->value[ITEM_TYPE];
-    bool ends = item->kind == ITEM_END;
-    bool expunge = type.size == 1 && type.data[0] == 'e';
-    if (!ends && (type.size != 1 || memchr("esf", type.data[0], 3) == NULL ||
-                  !dsync_number(item->value[ITEM_UID], &uid))) {
+    bool ends = item->kind == ITEM_END, lists_all = find(&b->states, &b->home_box.guid) == NULL;
+    if (!uuid_equal(&b->home_box.guid, &b->copy_box.guid)) {
+        return STATUS_MALFORMED; /* the home must have seen the copy's totals */
+    }
+    if (!ends &&
+        (type.size != 1 || memchr("esf", type.data[0], 3) == NULL ||
+         !dsync_number(item->value[ITEM_UID], &uid) || uid <= b->last_uid || uid > UINT32_MAX)) {
         return STATUS_MALFORMED;
     }
-    enum status status = b->mode == DELETION_FILTER_JUDGE ? judge(b) : OK;
-    if (status == OK && b->mode == DELETION_FILTER_FILL) {
-        status = fill_up(b, uid, expunge, out);
+    bool expunge = !ends && type.data[0] == 'e';
+    enum status status = lists_all && !b->rules.deletes ? fill_gap(b, uid, expunge, out) : OK;
+    if (status != OK || ends) {
+        return status != OK ? status : pass(b, item, out);
     }
-    if (status != OK || (expunge && b->mode != DELETION_FILTER_PASS)) {
-        return status;
+    b->last_uid = uid;
+    if (expunge) {
+        return on_expunge(b, item, out);
     }
-    bool whole = b->follows && !ends && !expunge && find(&b->states, &b->home_box.guid) == NULL;
-    return whole ? pass_flags(b, item, out) : pass(b, item, out);
+    bool whole = lists_all && b->rules.follows;
+    bool behind = type.data[0] == 'f' && dsync_number(item->value[ITEM_MODSEQ], &modseq) &&
+                  modseq <= b->copy_box.modseq;
+    return whole || behind ? pass_flags(b, item, whole, out) : pass(b, item, out);
 }
 
 /* ---- the trees of folders ---- */
@@ -372,6 +300,9 @@ static enum status on_home_node(struct deletion_filter *b, const struct dsync_it
     struct bytes value[ITEM_FIELDS];
     (void)out;
     memcpy(value, item->value, sizeof(value));
+    if (contains(value[ITEM_NAME], KEPT_NAME "\001t\001t")) {
+        return end_run(b, DELETION_FILTER_BROKEN, "the home names the kept mail of the copy");
+    }
     value[ITEM_RENAMED] = value[ITEM_SUBSCRIPTION] = far_future;
     /* Maildir++ and Dovecot 2.4 would make a mailbox of a directory that only holds folders. */
     if (value[ITEM_MAILBOX].data == NULL) {
@@ -428,11 +359,11 @@ static enum status on_deletes(struct deletion_filter *b, const struct dsync_item
     sort(&b->states);
     sort(&b->home_tree);
     memcpy(value, item->value, sizeof(value));
-    if (b->held) {
-        value[ITEM_MAILBOXES] = value[ITEM_DIRS] = (struct bytes){0};
-    }
     enum status status =
         buffer_append(&b->deleted, value[ITEM_MAILBOXES].data, value[ITEM_MAILBOXES].size);
+    if (!b->rules.deletes) {
+        value[ITEM_MAILBOXES] = value[ITEM_DIRS] = (struct bytes){0};
+    }
     status = status != OK ? status : postdate(value[ITEM_UNSUBSCRIBES], &unsubscribes);
     value[ITEM_UNSUBSCRIBES] = (struct bytes){unsubscribes.data, unsubscribes.size};
     status = status != OK ? status : dsync_stream_write(&b->home, 'D', value, &b->tail);
@@ -440,26 +371,17 @@ static enum status on_deletes(struct deletion_filter *b, const struct dsync_item
     return status;
 }
 
-/* "GUID time GUID time" */
-static enum status judge_deletes(struct deletion_filter *b)
+/* The list is "GUID time GUID time". */
+static void name_deleted_folders(const struct deletion_filter *b)
 {
-    struct uuid guid;
-    char name[TEXT_NAME_SIZE];
-    const uint8_t *at = b->deleted.data, *end = at + b->deleted.size;
-    while (at < end) {
-        const uint8_t *time = memchr(at, ' ', (size_t)(end - at));
-        if (time == NULL || !read_guid((struct bytes){at, (size_t)(time - at)}, &guid)) {
-            return STATUS_MALFORMED;
+    struct deletion d = {0};
+    for (size_t at = 0; b->rules.left_out != NULL && at + GUID_DIGITS < b->deleted.size; at++) {
+        if ((at == 0 || b->deleted.data[at - 1] == ' ') &&
+            dsync_uuid((struct bytes){b->deleted.data + at, GUID_DIGITS}, &d.mailbox) &&
+            find(&b->copy_tree, &d.mailbox) != NULL) {
+            b->rules.left_out(b->rules.arg, &d);
         }
-        if (find(&b->copy_tree, &guid) != NULL && find_known(b, &guid) != NULL) {
-            return end_run(b, DELETION_FILTER_HOME_LOST,
-                           "the home has deleted %s, and the record still has it there",
-                           folder_name(b, &guid, name));
-        }
-        at = memchr(time + 1, ' ', (size_t)(end - time - 1));
-        at = at == NULL ? end : at + 1;
     }
-    return OK;
 }
 
 /* Lets the copy rename a folder to NAME-GUID. */
@@ -515,7 +437,7 @@ static bool keeps_its_name(const struct deletion_filter *b, const struct deletio
 /* Both trees are complete. */
 static enum status judge_trees(struct deletion_filter *b, struct buffer *out)
 {
-    enum status status = b->copy_tree_whole ? judge_deletes(b) : STATUS_MALFORMED;
+    enum status status = b->copy_tree_whole ? OK : STATUS_MALFORMED;
     if (status == OK && count(&b->home_tree) > 0) { /* the end of an empty tree may have passed */
         status = buffer_append(out, b->unsubscribed.data, b->unsubscribed.size);
     }
@@ -532,6 +454,9 @@ static enum status judge_trees(struct deletion_filter *b, struct buffer *out)
                                "the INBOX at home is another one than in the copy")
                      : put_aside(b, f, out);
     }
+    if (status == OK) {
+        name_deleted_folders(b);
+    }
     status = status != OK ? status : buffer_append(out, b->tail.data, b->tail.size);
     buffer_clear(&b->tail);
     return status;
@@ -539,20 +464,67 @@ static enum status judge_trees(struct deletion_filter *b, struct buffer *out)
 
 /* ---- the streams ---- */
 
+static bool is_copied(const struct deletion_filter *b, struct bytes prefix)
+{
+    const struct setting_list *l = b->rules.namespaces;
+    unsigned i = 0;
+    while (i < l->n && (strlen(l->items[i]) != prefix.size || !contains(prefix, l->items[i]))) {
+        i++;
+    }
+    return i < l->n;
+}
+
+/* list: prefixes with a line feed between them. The first one is that of the home's INBOX. */
+static enum status write_namespaces(struct deletion_filter *b, struct bytes list,
+                                    struct buffer *out)
+{
+    const uint8_t *end = list.data + list.size, *at = memmem(list.data, list.size, "\001n", 2);
+    enum status status = dsync_escape(bytes_of(b->rules.prefix), out);
+    for (const uint8_t *next; at != NULL && status == OK; at = next) {
+        next = memmem(at + 2, (size_t)(end - at - 2), "\001n", 2);
+        size_t size = (size_t)((next != NULL ? next : end) - at);
+        status = is_copied(b, (struct bytes){at + 2, size - 2})
+                     ? buffer_append(out, at, size)
+                     : end_run(b, DELETION_FILTER_BROKEN,
+                               "the home sends a namespace that [copy] namespaces does not name "
+                               "at the copy");
+    }
+    return status;
+}
+
 static enum status on_hello(struct deletion_filter *b, const struct dsync_item *item,
                             struct buffer *out)
 {
-    if (b->way != MAIL_TO_COPY && item->value[ITEM_RECEIVES].data != NULL) {
-        return end_run(b, DELETION_FILTER_BROKEN, "the home wants to write, and should only read");
+    static const enum dsync_field harmless[] = {
+        ITEM_HOSTNAME, ITEM_SYNC_TYPE, ITEM_REQUESTS, ITEM_HASHED_HEADERS, ITEM_ALT_CHAR,
+        ITEM_COMMITS,  ITEM_RECEIVES,  ITEM_SENDS,    ITEM_KEEPS,          ITEM_EXCLUDES};
+    const struct bytes *said = item->value;
+    struct bytes value[ITEM_FIELDS] = {0};
+    struct buffer namespaces = {0};
+    bool to_copy = b->rules.way == MAIL_TO_COPY;
+    if ((said[ITEM_RECEIVES].data != NULL) != to_copy ||
+        (said[ITEM_SENDS].data != NULL) == to_copy || said[ITEM_KEEPS].data == NULL) {
+        return end_run(b, DELETION_FILTER_BROKEN, "the home runs another command than `%s`",
+                       to_copy ? "doveadm sync -1" : "doveadm sync -1 -R");
     }
-    if (b->way != MAIL_TO_COPY) {
-        return pass(b, item, out);
+    if (contains(said[ITEM_ONLY_NAME], KEPT_NAME) || contains(said[ITEM_NAMESPACES], KEPT_NAME)) {
+        return end_run(b, DELETION_FILTER_BROKEN, "the home names the kept mail of the copy");
     }
-    if (item->value[ITEM_RECEIVES].data == NULL || item->value[ITEM_KEEPS].data == NULL) {
-        return end_run(b, DELETION_FILTER_BROKEN,
-                       "the home runs another command than `doveadm sync -1`");
+    for (size_t i = 0; i < sizeof(harmless) / sizeof(*harmless); i++) {
+        value[harmless[i]] = said[harmless[i]];
     }
-    return pass(b, item, out);
+    if (!to_copy) {
+        value[ITEM_ONLY_NAME] = said[ITEM_ONLY_NAME];
+        value[ITEM_ONLY_GUID] = said[ITEM_ONLY_GUID];
+    }
+    enum status status = said[ITEM_NAMESPACES].size > 0
+                             ? write_namespaces(b, said[ITEM_NAMESPACES], &namespaces)
+                             : OK;
+    value[ITEM_NAMESPACES] =
+        (struct bytes){namespaces.size > 0 ? namespaces.data : NULL, namespaces.size};
+    status = status != OK ? status : dsync_stream_write(&b->home, 'H', value, out);
+    buffer_deinit(&namespaces);
+    return status;
 }
 
 /* What Dovecot at home sends, in this order. A mailbox that is alike on both sides, or that the
@@ -597,12 +569,12 @@ static bool is_inbox(const struct dsync_item *node)
 static enum status on_home_item(struct deletion_filter *b, const struct dsync_item *item,
                                 struct buffer *out)
 {
-    if (b->way == MAIL_LOST && item->kind == 'N') {
+    if (b->rules.way == MAIL_LOST && item->kind == 'N') {
         b->home_inbox = b->home_inbox || is_inbox(item);
         return OK;
     }
     if (item->kind == ITEM_TEXT || item->kind == 'X' ||
-        (b->way != MAIL_TO_COPY && b->phase != DELETION_FILTER_HELLO)) {
+        (b->rules.way != MAIL_TO_COPY && b->phase != DELETION_FILTER_HELLO)) {
         return pass(b, item, out);
     }
     enum status status =
@@ -631,12 +603,15 @@ static bool stays_in_copy(struct deletion_filter *b, const struct dsync_item *it
 static enum status on_copy_item(struct deletion_filter *b, const struct dsync_item *item,
                                 struct buffer *out)
 {
-    if (b->way == MAIL_LOST && stays_in_copy(b, item)) {
+    if (b->rules.way == MAIL_LOST && stays_in_copy(b, item)) {
         return OK;
     }
     enum status status = OK;
-    if (b->way != MAIL_TO_COPY) {
+    if (b->rules.way != MAIL_TO_COPY) {
         return pass(b, item, out);
+    }
+    if (item->kind == 'C' || item->kind == 'M' || item->kind == 'A') {
+        return end_run(b, DELETION_FILTER_BROKEN, "the copy sends mail, and should only take it");
     }
     if (item->kind == 'N') {
         return b->copy_tree_whole ? STATUS_MALFORMED : on_copy_node(b, item);
@@ -688,7 +663,7 @@ enum status deletion_filter_from_home(struct deletion_filter *b, const uint8_t *
     if (b->end != DELETION_FILTER_RUNS) {
         return STATUS_CONFLICT;
     }
-    if (b->asking) {
+    if (b->filling == FILL_ASKED) {
         enum status status = buffer_append(&b->waiting, data, size);
         return status != OK ? broken(b, status, "home") : STATUS_BUSY;
     }
@@ -699,7 +674,7 @@ enum status deletion_filter_filled(struct deletion_filter *b, struct buffer *out
 {
     struct buffer waiting = b->waiting;
     buffer_init(&b->waiting, DELETION_FILTER_WAITING_MAX);
-    b->asking = false;
+    b->filling = FILL_KNOWN;
     enum status status = read_home(b, waiting.data, waiting.size, out);
     buffer_deinit(&waiting);
     return status;

@@ -17,6 +17,7 @@ enum gate_state {
     GATE_ASKS,    /* the cluster for the user's mailboxes */
     GATE_LENDS,   /* Dovecot collects stranded mail */
     GATE_REPAIRS, /* Dovecot puts messages aside */
+    GATE_PRUNES,  /* after a run */
     GATE_OPENS,   /* Dovecot */
     GATE_RUNS,
     GATE_ENDS /* Dovecot gets no more, and finishes */
@@ -33,15 +34,12 @@ struct gate_session {
     struct user_record record;
     struct message_list *list; /* NULL: it is not asked for */
     struct deletion_filter filter;
-    struct deletion_filter_mailbox *known;
-    size_t known_n;
+    struct setting_list namespaces; /* that may be copied of this user */
     struct buffer passed;
-    bool diverged;                 /* this store has mail that the home never had */
     bool moved;                    /* the user had another home before */
     char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
-    bool keeps;                    /* the home wants nothing deleted yet */
-    bool continues;                /* the run has a state */
-    bool seeds;                    /* the home knows that this store is a seed */
+    struct prune_bounds bounds;    /* of what the home wants deleted after the run */
+    struct prune prune;
     struct uuid probe;
     struct repair_progress repair;
     struct repair_scan scan;
@@ -60,10 +58,8 @@ static void on_dsync_closed(struct dsync *d)
     struct gate_session *s = container_of(d, struct gate_session, relay.dsync);
     list_remove(&s->link);
     s->gate->sessions_n--;
-    stranded_deinit(&s->stranded);
     buffer_deinit(&s->passed);
     deletion_filter_deinit(&s->filter);
-    free(s->known);
     free(s);
 }
 
@@ -71,7 +67,7 @@ static void on_dsync_closed(struct dsync *d)
 static void maybe_free(struct gate_session *s)
 {
     if (!s->connected && !s->record.call.waits && s->stranded.step == STRANDED_IDLE &&
-        s->list == NULL && s->relay.dsync.phase == DSYNC_IDLE) {
+        s->prune.step == PRUNE_IDLE && s->list == NULL && s->relay.dsync.phase == DSYNC_IDLE) {
         dsync_close(&s->relay.dsync, on_dsync_closed);
     }
 }
@@ -79,7 +75,7 @@ static void maybe_free(struct gate_session *s)
 static void session_over(struct gate_session *s, enum mail_end end, const char *why)
 {
     struct gate *g = s->gate;
-    bool ran = s->state > GATE_OPENS;
+    bool ran = s->state > GATE_OPENS || s->state == GATE_PRUNES;
     s->state = GATE_READY;
     if (s->list != NULL) {
         child_kill(&s->list->child);
@@ -113,13 +109,6 @@ static void stop_run(struct gate_session *s, enum mail_end end, const char *why)
     }
 }
 
-static enum mail_end end_of(const struct deletion_filter *b)
-{
-    return b->end == DELETION_FILTER_HOME_LOST  ? MAIL_END_HOME_LOST
-           : b->end == DELETION_FILTER_REPLACED ? MAIL_END_REPLACED
-                                                : MAIL_END_FAILED;
-}
-
 /* The deletion filter has ended the run. Both Dovecots are told, so that they log no error. */
 static void end_filtered_run(struct gate_session *s)
 {
@@ -127,7 +116,8 @@ static void end_filtered_run(struct gate_session *s)
     const char *to_home = deletion_filter_goodbye(&s->filter, false);
     (void)dsync_write(&s->relay.dsync, to_copy, strlen(to_copy));
     relay_send(&s->relay, (struct bytes){(const uint8_t *)to_home, strlen(to_home)});
-    stop_run(s, end_of(&s->filter), s->filter.why);
+    stop_run(s, s->filter.end == DELETION_FILTER_REPLACED ? MAIL_END_REPLACED : MAIL_END_FAILED,
+             s->filter.why);
 }
 
 /* ---- dsync ---- */
@@ -181,14 +171,38 @@ static void on_dsync_drained(struct dsync *d)
     relay_dsync_drained(&session_of(d)->relay);
 }
 
-static void open_dovecot(struct gate_session *s, enum mail_way way);
+static void open_dovecot(struct gate_session *s, enum mail_way way, bool deletes);
 static void ask_record(struct gate_session *s);
+
+static void send_kept(struct gate_session *s, const struct buffer *answer)
+{
+    struct dsync_mailbox *m = &s->scan.mailbox;
+    if (answer->size != sizeof(*m)) {
+        session_over(s, MAIL_END_FAILED, "out of memory");
+        return;
+    }
+    memcpy(m, answer->data, sizeof(*m));
+    s->repair.step = m->messages > 0 ? REPAIR_KEPT : REPAIR_TIDY;
+    s->repair.after = m->messages > 0 ? m->guid : (struct uuid){0};
+    s->repair.after_uid = m->uidnext;
+    open_dovecot(s, m->messages > 0 ? MAIL_KEPT : MAIL_TO_COPY, false);
+}
+
+static void on_pruned(struct prune *p)
+{
+    struct gate_session *s = container_of(p, struct gate_session, prune);
+    session_over(s, p->end == MAIL_END_DONE && s->filter.renamed ? MAIL_END_AGAIN : p->end, p->why);
+}
 
 static void on_dsync_ended(struct dsync *d)
 {
     struct gate_session *s = session_of(d);
-    if (s->state == GATE_LENDS && s->connected && d->end == DSYNC_OK) {
-        open_dovecot(s, MAIL_STRANDED);
+    if (s->state == GATE_PRUNES) {
+        prune_moved(&s->prune);
+    } else if (d->task == DSYNC_UNDELETE_LEND && s->connected && d->end == DSYNC_OK) {
+        send_kept(s, &d->state);
+    } else if (s->state == GATE_LENDS && s->connected && d->end == DSYNC_OK) {
+        open_dovecot(s, MAIL_STRANDED, false);
     } else if (s->state == GATE_REPAIRS && s->connected && d->end == DSYNC_OK) {
         ask_record(s);
     } else if (s->state == GATE_ENDS && s->end != MAIL_END_DONE) {
@@ -197,14 +211,16 @@ static void on_dsync_ended(struct dsync *d)
         session_over(s, MAIL_END_NO_USER, d->why);
     } else if (d->end == DSYNC_SAME_STORAGE) {
         session_over(s, MAIL_END_SAME_STORAGE, d->why);
+    } else if (d->end == DSYNC_OK && s->state >= GATE_RUNS && s->bounds.deleted_ms != 0) {
+        s->state = GATE_PRUNES;
+        prune_start(&s->prune, s->user,
+                    &(struct prune_plan){
+                        .home = s->home, .copy = s->gate->config->store, .bounds = s->bounds});
     } else {
         session_over(s,
-                     d->end != DSYNC_OK       ? MAIL_END_FAILED
-                     : s->way != MAIL_TO_COPY ? MAIL_END_DONE
-                     : s->diverged            ? MAIL_END_DIVERGED
-                     : s->filter.held         ? MAIL_END_HELD
-                     : s->filter.renamed      ? MAIL_END_AGAIN
-                                              : MAIL_END_DONE,
+                     d->end != DSYNC_OK  ? MAIL_END_FAILED
+                     : s->filter.renamed ? MAIL_END_AGAIN
+                                         : MAIL_END_DONE,
                      d->why);
     }
 }
@@ -216,23 +232,7 @@ bool gate_admits(const struct feed_config *c, const struct tls_identity *who)
     return who->kind == TLS_HOST && who->store[0] != '\0' && strcmp(who->store, c->copy_store) == 0;
 }
 
-/* Does the home lack messages that the copy has? Of mail that is new at home, the copy may be the
- * first to report it. Then there are not more than numbers that the home has not reported.
- * But the home may also have deleted a message between its run and its report. A run that continues
- * the last one may repeat this, because it deletes only what the home names. */
-static bool home_lacks(const Mq__QueryResult *r, const Mq__Mailbox *m, const Mq__StoreCursor *home,
-                       bool continues)
-{
-    uint64_t lacks = m->messages - home->messages;
-    uint32_t unreported = m->uidnext > home->uidnext ? m->uidnext - home->uidnext : 0;
-    bool never_had =
-        !continues && r->home->generation > 1 && !home->in_progress && lacks > unreported;
-    return home->missing_ms != 0 &&
-           (never_had || home->missing_ms + GATE_LACKS_MS_MAX < r->applied_ms);
-}
-
-enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
-                         bool continues)
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy)
 {
     if (r->home == NULL) {
         return MAIL_END_NO_HOME;
@@ -241,54 +241,30 @@ enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char 
         strcmp(r->home->next, copy) == 0) { /* it is becoming the home (gate_clear) */
         return MAIL_END_NOT_HOME;
     }
-    for (size_t i = 0; i < r->n_mailboxes; i++) {
-        const Mq__Mailbox *m = r->mailboxes[i];
-        const Mq__StoreCursor *at_home = user_record_store(m, home);
-        const Mq__StoreCursor *here = user_record_store(m, copy);
-        bool held = m->held_messages > 0; /* the home lacks these, rightly */
-        bool lacks =
-            at_home != NULL && here != NULL && !held && home_lacks(r, m, at_home, continues);
-        if (lacks || (here != NULL && here->diverged > 0)) {
-            return MAIL_END_DIVERGED;
-        }
-    }
     return MAIL_END_DONE;
 }
 
-/* Mailboxes come in the order of their GUIDs, as the deletion filter needs them. */
-static enum status keep_known(struct gate_session *s, const Mq__QueryResult *r, const char *home)
+static void on_left_out(void *arg, const struct deletion *d)
 {
-    size_t n = s->known_n + r->n_mailboxes;
-    struct deletion_filter_mailbox *known =
-        n > GATE_MAILBOXES_MAX ? NULL : realloc(s->known, (n + 1) * sizeof(*known));
-    if (known == NULL) {
-        return STATUS_TOO_BIG;
-    }
-    s->known = known;
-    for (size_t i = 0; i < r->n_mailboxes; i++) {
-        const Mq__Mailbox *m = r->mailboxes[i];
-        const Mq__StoreCursor *at_home = user_record_store(m, home);
-        if (at_home != NULL && m->guid.len == sizeof(struct uuid)) {
-            struct deletion_filter_mailbox *k = &s->known[s->known_n++];
-            memcpy(k->guid.bytes, m->guid.data, sizeof(k->guid.bytes));
-            /* In the middle of a report the numbers mean nothing yet: then no loss is known. */
-            k->home_messages = at_home->in_progress ? at_home->uidnext : at_home->messages;
-            k->home_uidnext = at_home->uidnext;
-        }
-        repair_scan_mailbox(&s->scan, &s->repair, m);
-    }
-    return OK;
+    prune_seen_add(&((struct gate *)arg)->seen, d);
 }
 
-static void open_dovecot(struct gate_session *s, enum mail_way way)
+static void open_dovecot(struct gate_session *s, enum mail_way way, bool deletes)
 {
+    const struct feed_config *c = s->gate->config;
     s->state = GATE_OPENS;
     s->end = MAIL_END_DONE;
     s->way = way;
+    feed_config_namespaces(c, s->user, &s->namespaces);
     deletion_filter_deinit(&s->filter); /* of the last run */
-    deletion_filter_init(&s->filter, s->known, s->known_n, s->scan.held || s->diverged);
-    s->filter.way = way;
-    s->filter.follows = s->repair.kind != REPAIR_NONE;
+    deletion_filter_init(&s->filter,
+                         &(struct deletion_filter_rules){.way = way,
+                                                         .follows = s->repair.kind != REPAIR_NONE,
+                                                         .deletes = deletes,
+                                                         .prefix = c->names.prefix,
+                                                         .namespaces = &s->namespaces,
+                                                         .left_out = on_left_out,
+                                                         .arg = s->gate});
     enum status status = dsync_start(&s->relay.dsync, DSYNC_COPY, s->user,
                                      &(struct dsync_mailbox){.guid = s->probe}, NULL);
     if (status != OK) {
@@ -299,12 +275,7 @@ static void open_dovecot(struct gate_session *s, enum mail_way way)
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct gate_session *s = r->arg;
-    s->end = gate_judge(result, s->home, s->gate->config->store, s->continues);
-    if (s->end == MAIL_END_DIVERGED) { /* new mail is copied all the same, and nothing deleted */
-        s->diverged = true;
-        s->end = MAIL_END_DONE;
-    }
-    s->scan.held = s->scan.held || user_record_is_new(result);
+    s->end = gate_judge(result, s->home, s->gate->config->store);
     s->moved = result->home != NULL && result->home->generation > 1;
     /* Nothing is repaired before the probe has shown that these are not the files of the home. */
     if (repair_follow(&s->repair, result->home) || !uuid_zero(&s->probe)) {
@@ -313,23 +284,16 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     if (s->end != MAIL_END_DONE) {
         snprintf(s->why, sizeof(s->why), "home is %.100s",
                  result->home != NULL ? result->home->store : "none");
-    } else if (result->home->repair == REPAIR_SEED &&
-               !s->seeds) { /* see only_probes() of the copier */
-        s->end = MAIL_END_FAILED;
-        snprintf(s->why, sizeof(s->why), "the home has not read the order to seed yet");
-    } else if (keep_known(s, result, s->home) != OK) {
-        s->end = MAIL_END_FAILED;
-        snprintf(s->why, sizeof(s->why), "the user has too many mailboxes");
+    }
+    for (size_t i = 0; i < result->n_mailboxes; i++) {
+        repair_scan_mailbox(&s->scan, &s->repair, result->mailboxes[i]);
     }
     return s->end == MAIL_END_DONE;
 }
 
 static void ask_record(struct gate_session *s)
 {
-    s->known_n = 0;
-    s->diverged = false;
-    s->scan =
-        (struct repair_scan){.home = s->home, .copy = s->gate->config->store, .held = s->keeps};
+    s->scan = (struct repair_scan){.home = s->home, .copy = s->gate->config->store};
     s->state = GATE_ASKS;
     user_record_ask(&s->record);
 }
@@ -363,9 +327,9 @@ static void on_stranded(struct stranded *x, enum status status)
                      status != OK ? "a mailbox could not be compared"
                                   : "the seed has newer mail than the home has reported; if this "
                                     "stays, run clusterctl copy repair");
-    } else if (x->n > 0) {
+    } else if (x->uids.n > 0) {
         s->repair.step = REPAIR_MESSAGES;
-        move_messages(s, s->scan.discards ? DSYNC_DISCARD : DSYNC_LEND, (char *)x->uids.data);
+        move_messages(s, s->scan.discards ? DSYNC_DISCARD : DSYNC_LEND, x->uids.text);
     } else if (s->repair.kind != REPAIR_RESTORE && (x->gap || s->scan.unusable)) {
         if (x->highest_uid > 0) {
             snprintf(compared, sizeof(compared), "1:%u", x->highest_uid);
@@ -378,6 +342,17 @@ static void on_stranded(struct stranded *x, enum status status)
     }
 }
 
+static void lend_kept(struct gate_session *s)
+{
+    struct dsync_mailbox after = {.guid = s->repair.after, .uidnext = s->repair.after_uid};
+    s->state = GATE_LENDS;
+    s->relay.dsync.undelete = s->repair.undelete;
+    enum status status = dsync_start(&s->relay.dsync, DSYNC_UNDELETE_LEND, s->user, &after, NULL);
+    if (status != OK) {
+        session_over(s, MAIL_END_FAILED, status_text(status));
+    }
+}
+
 static void follow_plan(struct gate_session *s)
 {
     bool restores = s->repair.kind == REPAIR_RESTORE, tidies = s->repair.step == REPAIR_TIDY;
@@ -386,7 +361,7 @@ static void follow_plan(struct gate_session *s)
             ask_record(s);
             break;
         case REPAIR_SEND_FOLDER:
-            open_dovecot(s, restores ? MAIL_LOST : MAIL_FOLDER);
+            open_dovecot(s, restores ? MAIL_LOST : MAIL_FOLDER, false);
             break;
         case REPAIR_COMPARE:
             stranded_find(&s->stranded,
@@ -399,15 +374,18 @@ static void follow_plan(struct gate_session *s)
                               .copy_uidnext = s->scan.copy_uidnext,
                               .deleted_too = restores});
             break;
+        case REPAIR_LEND_KEPT:
+            lend_kept(s);
+            break;
         case REPAIR_OVERWRITE:
-            s->diverged = false;
-            open_dovecot(s, MAIL_TO_COPY);
+            s->relay.dsync.tidy = TIDY_REJOIN;
+            open_dovecot(s, MAIL_TO_COPY, true);
             break;
         case REPAIR_RUN:
             if (tidies && s->repair.kind != REPAIR_NONE) {
                 s->relay.dsync.tidy = restores ? TIDY_REJOIN : TIDY_ALL;
             }
-            open_dovecot(s, MAIL_TO_COPY);
+            open_dovecot(s, MAIL_TO_COPY, false);
             break;
     }
 }
@@ -423,7 +401,7 @@ static void on_record(struct user_record *r, enum status status)
         session_over(s, s->end, s->why);
     } else if (s->repair.kind != REPAIR_NONE && s->gate->config->names.separator == '\0') {
         session_over(s, MAIL_END_FAILED, "the feed of the copy has just started");
-    } else if (s->moved && !s->gate->reported(s->gate, s->user)) {
+    } else if (s->repair.kind != REPAIR_NONE && s->moved && !s->gate->reported(s->gate, s->user)) {
         /* This store may have mail that the home never had, and the record does not know it yet. */
         session_over(s, MAIL_END_FAILED, "the mail of the copy is not reported yet");
     } else {
@@ -441,9 +419,8 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
         snprintf(s->user, sizeof(s->user), "%s", m->user);
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
         s->repair = repair_decode(m->repair);
-        s->seeds = s->repair.kind == REPAIR_SEED;
-        s->keeps = m->keeps;
-        s->continues = m->continues;
+        s->bounds =
+            (struct prune_bounds){s->repair.kind == REPAIR_NONE ? m->deleted_ms : 0, m->gained_ms};
     }
     mq__mail_begin__free_unpacked(m, NULL);
     if (!valid) {
@@ -459,7 +436,7 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
 
 static void pass_on(struct gate_session *s, enum status filtered);
 
-/* ---- deletions are held: the deletion filter needs to know what the copy has ---- */
+/* ---- a run without a state: the deletion filter needs to know what the copy has ---- */
 
 static enum status on_message(struct message_list *l, uint32_t uid, struct bytes guid)
 {
@@ -581,6 +558,7 @@ static void on_closed(struct connection *c, enum status why, const char *text)
                  text);
     }
     stranded_cancel(&s->stranded);
+    s->prune.canceled = true;
     if (s->state >= GATE_OPENS) {
         stop_run(s, MAIL_END_LOST, text);
     } else {
@@ -617,6 +595,7 @@ static struct gate_session *session_new(struct gate *g)
                                     .uplink = g->uplink,
                                     .done = on_stranded,
                                     .arg = s};
+    s->prune = (struct prune){.uplink = g->uplink, .dsync = d, .seen = &g->seen, .done = on_pruned};
     list_push_back(&g->sessions, &s->link);
     g->sessions_n++;
     return s;
@@ -680,6 +659,7 @@ bool gate_clear(struct gate *g, const char *user)
         struct gate_session *s = container_of(n, struct gate_session, link);
         if (s->state >= GATE_ASKS && strcmp(s->user, user) == 0) {
             clear = false;
+            s->prune.canceled = true;
             if (s->state == GATE_OPENS || s->state == GATE_RUNS) {
                 stop_run(s, MAIL_END_NOT_HOME, "the user gets another home");
             }
@@ -703,4 +683,9 @@ void gate_stop(struct gate *g)
 {
     gate_hang_up(g);
     acceptor_close(&g->acceptor);
+}
+
+void gate_deinit(struct gate *g)
+{
+    prune_seen_deinit(&g->seen);
 }

@@ -8,7 +8,9 @@
  *                   an administrator wants the user repaired, the gate takes the next step
  *                   (repair.h).
  *   dsync           Dovecot of this host takes the stream. The deletion filter (deletion_filter.h)
- *                   reads it, and ends the run before it deletes what the record still has at home.
+ *                   takes all deletions out of it.
+ *   prune           If the home asks for it, this store then follows the deletions that the record
+ *                   knows (prune.h).
  *   END             This host's own feed looks at the user. Mail counts as copied only when it has
  *                   reported it.
  *
@@ -17,7 +19,7 @@
 #define MQ_MAILHOST_COPY_GATE_H
 
 #include "base/error.h"
-#include "mailhost/copy/deletion_filter.h"
+#include "mailhost/copy/prune.h"
 #include "mailhost/copy/repair.h"
 #include "mailhost/dovecot/message_list.h"
 #include "mailhost/copy/relay.h"
@@ -27,11 +29,9 @@
 #include "proto/net/slots.h"
 #include "proto/net/refused_lines.h"
 
-#define GATE_SESSIONS_MAX  64u
-#define GATE_GREETING_MAX  64u    /* strangers take no slots of the other store */
-#define GATE_GREETING_MS   2000u  /* that each gets at least, so that far hosts get in, too */
-#define GATE_MAILBOXES_MAX 20000u /* of a user; as the record has it */
-#define GATE_LACKS_MS_MAX  60000u /* what is new may be reported by the copy first */
+#define GATE_SESSIONS_MAX 64u
+#define GATE_GREETING_MAX 64u   /* strangers take no slots of the other store */
+#define GATE_GREETING_MS  2000u /* that each gets at least, so that far hosts get in, too */
 
 struct gate {
     /* Set by the owner before; borrowed. */
@@ -50,6 +50,7 @@ struct gate {
     unsigned sessions_n;
     struct slots greeting; /* those of them that have shown no certificate yet */
     struct refused_lines refused_lines;
+    struct prune_seen seen;
     bool stopping;
 };
 
@@ -61,15 +62,14 @@ bool gate_clear(struct gate *g, const char *user);
 void gate_hang_up(struct gate *g);
 /* The memory stays until the loop has run out. */
 void gate_stop(struct gate *g);
+void gate_deinit(struct gate *g);
 
 /* Only hosts of this store's partner may copy mail here. Any host of a user's site can
  * become the home of a user who has none (storage/apply_home.c), so the record alone is not enough.
  * Pure. */
 bool gate_admits(const struct feed_config *c, const struct tls_identity *who);
 /* May the store `home` write the mail of the user whose mailboxes are `r` to the store `copy`?
- * MAIL_END_DONE: yes. DIVERGED: yes, but the copy has mail that the home never had. continues: the
- * run has a state. Pure. */
-enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy,
-                         bool continues);
+ * MAIL_END_DONE: yes. Pure. */
+enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy);
 
 #endif

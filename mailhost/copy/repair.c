@@ -13,12 +13,20 @@ bool repair_follow(struct repair_progress *p, const Mq__Home *home)
     if (home != NULL && home->repair != REPAIR_NONE && home->repair < REPAIRS) {
         now = (struct repair_progress){.kind = (enum repair)home->repair,
                                        .generation = home->generation,
-                                       .ordered_ms = home->repair_ms};
+                                       .ordered_ms = home->repair_ms,
+                                       .undelete = undelete_decode(home->undelete)};
     }
-    if (now.kind == p->kind && now.generation == p->generation && now.ordered_ms == p->ordered_ms) {
+    return repair_adopt(p, &now);
+}
+
+bool repair_adopt(struct repair_progress *p, const struct repair_progress *order)
+{
+    if (order->kind == p->kind && order->generation == p->generation &&
+        order->ordered_ms == p->ordered_ms) {
+        p->undelete = order->undelete;
         return false;
     }
-    *p = now;
+    *p = *order;
     return true;
 }
 
@@ -29,6 +37,7 @@ void repair_encode(const struct repair_progress *p, Mq__MailRepair *out)
     out->generation = p->generation;
     out->ordered_ms = p->ordered_ms;
     out->step = p->step;
+    out->after_uid = p->after_uid;
     out->after = (ProtobufCBinaryData){sizeof(p->after), (uint8_t *)(uintptr_t)p->after.bytes};
 }
 
@@ -41,6 +50,7 @@ struct repair_progress repair_decode(const Mq__MailRepair *m)
         p.generation = m->generation;
         p.ordered_ms = m->ordered_ms;
         p.step = (enum repair_step)m->step;
+        p.after_uid = m->after_uid;
         memcpy(p.after.bytes, m->after.data, sizeof(p.after));
     }
     return p;
@@ -77,7 +87,8 @@ static bool has_work(const struct repair_progress *p, const Mq__Mailbox *m,
                      const Mq__StoreCursor *home, const Mq__StoreCursor *copy)
 {
     if (p->kind == REPAIR_RESTORE) { /* the record may not know what the home has lost */
-        return copy != NULL && (p->step == REPAIR_FOLDERS || home != NULL);
+        return copy != NULL && undelete_covers(&p->undelete, m->name) &&
+               (p->step == REPAIR_FOLDERS || home != NULL);
     }
     if (p->step == REPAIR_FOLDERS) {
         return p->kind == REPAIR_REJOIN && home == NULL && copy != NULL && copy->messages > 0 &&
@@ -139,6 +150,9 @@ enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
     if (p->kind == REPAIR_NONE || (p->step == REPAIR_TIDY && !restores)) {
         return REPAIR_RUN;
     }
+    if (p->step == REPAIR_KEPT) {
+        return restores ? REPAIR_LEND_KEPT : REPAIR_RUN;
+    }
     if (p->step == REPAIR_FOLDERS) {
         p->after = s->mailbox.guid;
         p->step = found ? REPAIR_FOLDERS : REPAIR_MESSAGES;
@@ -148,7 +162,9 @@ enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
         adopt_stray_inbox(s, p);
         return REPAIR_COMPARE;
     }
-    p->step = REPAIR_TIDY;
+    bool undeletes = p->step == REPAIR_MESSAGES && p->undelete.since_ms != 0;
+    p->step = undeletes ? REPAIR_KEPT : REPAIR_TIDY;
     p->after = (struct uuid){0};
-    return restores ? REPAIR_RUN : REPAIR_OVERWRITE;
+    p->after_uid = 0;
+    return undeletes ? REPAIR_LEND_KEPT : restores ? REPAIR_RUN : REPAIR_OVERWRITE;
 }

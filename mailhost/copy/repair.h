@@ -7,6 +7,8 @@
  *             has go to the home; a seed gives them up. dsync cannot put a message between two
  *             others, so a mailbox of the copy with such a gap starts again. Then one run to the
  *             copy compares everything.
+ *   KEPT      Only a restore that `clusterctl undelete` has ordered: kept mail goes to the home
+ *             (mailhost/helper/undelete.h).
  *   TIDY      The home may have lost mail meanwhile, so its feed reports the user first. A restore
  *             then compares once more. The last run removes the work folders, unless deletions are
  *             held. Then the home's feed ends the order.
@@ -22,17 +24,21 @@
 #include "proto/feed.pb-c.h"
 #include "proto/states.h"
 
-enum repair_step { REPAIR_FOLDERS, REPAIR_MESSAGES, REPAIR_TIDY };
+enum repair_step { REPAIR_FOLDERS, REPAIR_MESSAGES, REPAIR_KEPT, REPAIR_TIDY };
 
 struct repair_progress {
     enum repair kind;
     uint64_t generation, ordered_ms; /* name the order */
+    struct undelete undelete;        /* of the order; each feed reads it from the record */
     enum repair_step step;
-    struct uuid after; /* the step is done with the mailboxes up to this one */
+    struct uuid after;  /* the step is done with the mailboxes up to this one */
+    uint32_t after_uid; /* KEPT: with that one only up to here */
 };
 
 /* Takes the order of the record. home: may be NULL. true: it is another one than before. */
 bool repair_follow(struct repair_progress *p, const Mq__Home *home);
+/* The same for an order that was read before. */
+bool repair_adopt(struct repair_progress *p, const struct repair_progress *order);
 /* `out` borrows from p. */
 void repair_encode(const struct repair_progress *p, Mq__MailRepair *out);
 /* m: may be NULL. Anything that is not understood is REPAIR_NONE. */
@@ -54,6 +60,7 @@ enum repair_action {
     REPAIR_ASK_AGAIN,   /* the next step begins: scan again */
     REPAIR_SEND_FOLDER, /* scan->mailbox */
     REPAIR_COMPARE, /* scan->mailbox. If nothing of it must go home, set `after`, and scan again */
+    REPAIR_LEND_KEPT, /* if there is no more of it, set the step to TIDY, and make a normal run */
     REPAIR_OVERWRITE, /* a run in which the copy gives up what only it has */
     REPAIR_RUN        /* a normal run */
 };

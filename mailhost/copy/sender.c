@@ -34,7 +34,7 @@ static void on_stranded(struct stranded *x, enum status status)
     struct sender *r = x->arg;
     status = status != OK ? status
                           : dsync_start(&r->relay.dsync, DSYNC_KEEP, r->run.user, &r->run.mailbox,
-                                        (char *)x->uids.data);
+                                        x->uids.text);
     if (status != OK) {
         over(r, status_text(status));
     }
@@ -50,6 +50,14 @@ static void both_ended(struct sender *r)
     } else if (d->end == DSYNC_MORE) {
         run->reached = run->repair;
         over(r, NULL);
+    } else if (d->end == DSYNC_OK && run->way == MAIL_KEPT) {
+        enter(r, SENDER_KEEPS);
+        r->relay.dsync.undelete = run->repair.undelete;
+        enum status s =
+            dsync_start(&r->relay.dsync, DSYNC_UNDELETE_KEEP, run->user, &run->mailbox, NULL);
+        if (s != OK) {
+            over(r, status_text(s));
+        }
     } else if (d->end == DSYNC_OK && run->way == MAIL_STRANDED) {
         enter(r, SENDER_KEEPS);
         stranded_find(&r->stranded, &(struct stranded_question){
@@ -132,12 +140,13 @@ static enum status start_dsync(struct sender *r)
     const struct run *run = &r->run;
     struct dsync *d = &r->relay.dsync;
     if (run->way != MAIL_TO_COPY) {
-        return dsync_start(d, run->way == MAIL_LOST ? DSYNC_RESTORE : DSYNC_PULL, run->user,
-                           run->way == MAIL_STRANDED ? NULL : &run->mailbox, NULL);
+        return dsync_start(
+            d, run->way == MAIL_LOST ? DSYNC_RESTORE : DSYNC_PULL, run->user,
+            run->way == MAIL_STRANDED || run->way == MAIL_KEPT ? NULL : &run->mailbox, NULL);
     }
     bool repairs = run->reached.kind != REPAIR_NONE;
     /* A run without a state follows a failure or a restart, which may have left a probe behind. */
-    bool probed = !uuid_zero(&run->probe) || run->state->size == 0;
+    bool probed = run->probes || run->state->size == 0;
     d->tidy = repairs ? TIDY_REJOIN : probed ? TIDY_PROBE : TIDY_NOTHING;
     return dsync_start_home(d, run->user,
                             (struct bytes){run->state->data, repairs ? 0 : run->state->size});
@@ -152,8 +161,8 @@ static void ask_gate(struct sender *r)
     repair_encode(&r->run.repair, &repair);
     m.user = (char *)(uintptr_t)r->run.user;
     m.repair = &repair;
-    m.continues = r->run.state->size > 0 && r->run.repair.kind == REPAIR_NONE;
-    m.keeps = r->run.keeps;
+    m.deleted_ms = r->run.prune.deleted_ms;
+    m.gained_ms = r->run.prune.gained_ms;
     m.probe = (ProtobufCBinaryData){sizeof(r->run.probe), r->run.probe.bytes};
     enter(r, SENDER_ASKS);
     relay_begin(&r->relay, &m);
@@ -190,7 +199,9 @@ static enum status take_begin(struct sender *r, struct bytes header)
     if (!valid) {
         return STATUS_MALFORMED;
     }
-    enum status s = r->ops->agreed(r) ? start_dsync(r) : STATUS_CANCELED;
+    run->began = true;
+    r->ops->agreed(r);
+    enum status s = start_dsync(r);
     enter(r, SENDER_OPENS);
     if (s != OK) {
         r->relay.dsync.end = DSYNC_FAILED;
@@ -294,8 +305,7 @@ void sender_dial(struct sender *r, const struct sockaddr *address, struct tls_co
 void sender_start(struct sender *r, const struct run *run)
 {
     r->run = *run;
-    r->run.started_ms = r->loop->now_ms;
-    if (uuid_zero(&run->probe)) {
+    if (!run->probes) {
         ask_gate(r);
         return;
     }
@@ -309,9 +319,10 @@ void sender_start(struct sender *r, const struct run *run)
 
 void sender_tick(struct sender *r)
 {
-    bool repairs = r->state == SENDER_ASKS && r->run.repair.kind != REPAIR_NONE;
+    bool moves =
+        r->state == SENDER_ASKS ? r->run.repair.kind != REPAIR_NONE : r->run.prune.deleted_ms != 0;
     if ((r->state == SENDER_ASKS || r->state == SENDER_ENDS) &&
-        r->loop->now_ms - r->since_ms > (repairs ? DSYNC_MOVE_MS : SENDER_ANSWER_MS_MAX)) {
+        r->loop->now_ms - r->since_ms > (moves ? DSYNC_MOVE_MS : SENDER_ANSWER_MS_MAX)) {
         sender_hang_up(r, "the other feed does not answer");
     }
 }
@@ -328,9 +339,4 @@ void sender_close(struct sender *r)
     sender_hang_up(r, "stopping");
     dsync_close(&r->relay.dsync, dsync_ignore);
     stranded_cancel(&r->stranded);
-}
-
-void sender_deinit(struct sender *r)
-{
-    stranded_deinit(&r->stranded);
 }

@@ -8,8 +8,7 @@
 #ifndef MQ_MAILHOST_COPY_SENDER_H
 #define MQ_MAILHOST_COPY_SENDER_H
 
-#include "mailhost/copy/repair.h"
-#include "mailhost/copy/relay.h"
+#include "mailhost/copy/run.h"
 #include "mailhost/copy/stranded.h"
 
 #define SENDER_ANSWER_MS_MAX 30000u /* for a gate to let a run begin, or to confirm its end */
@@ -27,30 +26,15 @@ enum sender_state {
     SENDER_KEEPS   /* stranded mail is here, and goes to its mailbox */
 };
 
-struct run {
-    const char *user;           /* borrowed, as the state */
-    const struct buffer *state; /* of the last run; may be empty */
-    struct uuid probe;          /* not zero: a folder with this GUID is made first */
-    bool keeps;                 /* the copy must delete nothing yet */
-    struct repair_progress repair;
-    /* For over(). A good run to the copy has its state in relay.dsync. */
-    struct repair_progress reached; /* REPAIR_NONE: the gate did not take part in it */
-    enum mail_way way;
-    struct dsync_mailbox mailbox; /* of a run to the home */
-    enum mail_end end;
-    char why[RELAY_TEXT_MAX + 1];
-    uint64_t started_ms;
-};
-
 struct sender;
 
 struct sender_ops {
     /* why NULL: the sender is READY. */
     void (*dialled)(struct sender *r, const char *why);
-    /* The gate has agreed. The owner turns the name of run.mailbox into that of this host. false:
-     * the run must not begin. */
-    bool (*agreed)(struct sender *r);
+    /* The gate has agreed. The owner turns the name of run.mailbox into that of this host. */
+    void (*agreed)(struct sender *r);
     void (*sent)(struct sender *r, size_t bytes);
+    /* A good run to the copy has its state in relay.dsync. */
     void (*over)(struct sender *r);
 };
 
@@ -77,8 +61,7 @@ void sender_start(struct sender *r, const struct run *run);
 void sender_tick(struct sender *r);
 /* Ends the connection, and so the run. */
 void sender_hang_up(struct sender *r, const char *why);
-/* For good. The memory stays until the loop has run out; then sender_deinit(). */
+/* For good. The memory stays until the loop has run out. */
 void sender_close(struct sender *r);
-void sender_deinit(struct sender *r);
 
 #endif

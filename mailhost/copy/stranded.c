@@ -1,7 +1,6 @@
 /* Three lists, one after the other; a message of the last one is stranded if no other has it. */
 #include "mailhost/copy/stranded.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -58,18 +57,6 @@ static void on_record(struct user_record *r, enum status status)
 
 /* ---- what it lacks ---- */
 
-static enum status put_uids(struct stranded *s)
-{
-    char text[32];
-    const char *comma = s->uids.size > 0 ? "," : "";
-    if (s->first == 0) {
-        return OK;
-    }
-    int n = s->first == s->last ? snprintf(text, sizeof(text), "%s%u", comma, s->first)
-                                : snprintf(text, sizeof(text), "%s%u:%u", comma, s->first, s->last);
-    return buffer_append(&s->uids, text, (size_t)n);
-}
-
 static int compare_hashes(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct uuid));
@@ -85,17 +72,10 @@ static enum status look_for(struct stranded *s, uint32_t uid, struct bytes guid)
         return OK;
     }
     s->highest_uid = uid;
-    if (known || s->n == STRANDED_MAX) {
-        return OK;
+    if (!known && s->uids.n < STRANDED_MAX) {
+        (void)uid_set_add(&s->uids, uid);
     }
-    s->n++;
-    enum status status = OK;
-    if (s->first == 0 || uid != s->last + 1) {
-        status = put_uids(s);
-        s->first = uid;
-    }
-    s->last = uid;
-    return status;
+    return OK;
 }
 
 /* ---- the lists of Dovecot ---- */
@@ -134,8 +114,6 @@ static void list(struct stranded *s, const struct uuid *mailbox)
 
 static void finish(struct stranded *s, enum status status)
 {
-    status = status != OK ? status : put_uids(s);
-    status = status != OK ? status : buffer_append(&s->uids, "", 1);
     s->step = STRANDED_IDLE;
     buffer_deinit(&s->known);
     s->done(s, status);
@@ -163,10 +141,10 @@ void stranded_find(struct stranded *s, const struct stranded_question *q)
 {
     s->step = STRANDED_RECORD;
     s->q = *q;
-    s->n = s->first = s->last = s->highest_uid = 0;
+    s->highest_uid = 0;
     s->gap = s->unsure = false;
     s->failed = OK;
-    buffer_clear(&s->uids);
+    memset(&s->uids, 0, sizeof(s->uids));
     buffer_init(&s->known, STRANDED_KNOWN_MAX);
     s->record.uplink = s->uplink;
     s->record.user = q->user;
@@ -182,9 +160,4 @@ void stranded_cancel(struct stranded *s)
     if (s->list != NULL) {
         child_kill(&s->list->child);
     }
-}
-
-void stranded_deinit(struct stranded *s)
-{
-    buffer_deinit(&s->uids);
 }

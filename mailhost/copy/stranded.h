@@ -19,6 +19,7 @@
 #define MQ_MAILHOST_COPY_STRANDED_H
 
 #include "mailhost/dovecot/message_list.h"
+#include "mailhost/base/uid_set.h"
 #include "mailhost/cluster/user_record.h"
 
 #define STRANDED_MAX       500u                  /* at a time; the next run finds the others */
@@ -48,8 +49,7 @@ struct stranded {
     void (*done)(struct stranded *s, enum status status);
     void *arg;
     /* For done(). */
-    unsigned n;
-    struct buffer uids;   /* as IMAP writes them, with a NUL */
+    struct uid_set uids;
     uint32_t highest_uid; /* of all that were compared; 0: there were none */
     bool unsure;          /* a message that the home may lack was left out */
     bool gap; /* the copy lacks a message of the home, and has given out its UID or a later one */
@@ -57,8 +57,7 @@ struct stranded {
     enum stranded_step step;
     enum status failed; /* while the record was read */
     struct stranded_question q;
-    struct buffer known;  /* hashes of GUIDs, sorted for the last step */
-    uint32_t first, last; /* of the UIDs that are not in `uids` yet */
+    struct buffer known; /* hashes of GUIDs, sorted for the last step */
     struct user_record record;
     struct message_list *list; /* NULL: none is under way */
 };
@@ -66,7 +65,5 @@ struct stranded {
 void stranded_find(struct stranded *s, const struct stranded_question *q);
 /* done() comes soon. */
 void stranded_cancel(struct stranded *s);
-/* Not while it is under way. */
-void stranded_deinit(struct stranded *s);
 
 #endif

@@ -44,7 +44,8 @@ struct dsync {
     void (*drained)(struct dsync *d);
     void (*ended)(struct dsync *d);
     void *arg;
-    enum dsync_tidy tidy; /* for the next start only */
+    enum dsync_tidy tidy;     /* for the next start only */
+    struct undelete undelete; /* for the tasks of undelete.h */
 
     /* For ended(). */
     enum dsync_end end;

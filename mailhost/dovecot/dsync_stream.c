@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/tls_digest.h"
+
 #define ABSENT '\002'
 
 static const char *const field_names[ITEM_FIELDS] = {
@@ -74,6 +76,15 @@ static uint8_t field_named(struct bytes name)
     return field;
 }
 
+static bool is_plain(struct bytes name)
+{
+    size_t i = 0;
+    while (i < name.size && name.data[i] > ' ') {
+        i++;
+    }
+    return i == name.size;
+}
+
 /* A later version may announce a kind that we do not know. It is refused when it comes. */
 static enum status read_fields(struct dsync_stream *s, struct bytes line)
 {
@@ -86,12 +97,16 @@ static enum status read_fields(struct dsync_stream *s, struct bytes line)
         return line.size == 0 ? STATUS_MALFORMED : OK;
     }
     struct bytes rest = {line.data + 1, line.size - 1}, name;
-    s->columns_n[kind] = 0;
+    if (s->columns_n[kind] > 0) {
+        return STATUS_MALFORMED;
+    }
     while (take_part(&rest, &name)) {
-        if (s->columns_n[kind] == DSYNC_COLUMNS_MAX) {
+        uint8_t field = field_named(name), n = s->columns_n[kind];
+        if (n == DSYNC_COLUMNS_MAX || !is_plain(name) ||
+            (field != ITEM_NO_FIELD && memchr(s->columns[kind], field, n) != NULL)) {
             return STATUS_MALFORMED;
         }
-        s->columns[kind][s->columns_n[kind]++] = field_named(name);
+        s->columns[kind][s->columns_n[kind]++] = field;
     }
     return OK;
 }
@@ -223,6 +238,26 @@ enum status dsync_escape(struct bytes text, struct buffer *out)
         status = pair[1] != '\0' ? buffer_append(out, pair, 2) : buffer_append(out, &c, 1);
     }
     return status;
+}
+
+struct uuid dsync_guid128(struct bytes guid)
+{
+    struct uuid id;
+    uint8_t sum[TLS_SHA1_SIZE];
+    if (!dsync_uuid(guid, &id)) {
+        tls_digest_sha1(guid, sum);
+        memcpy(id.bytes, sum + sizeof(sum) - sizeof(id), sizeof(id));
+    }
+    return id;
+}
+
+bool dsync_uuid(struct bytes value, struct uuid *out_guid)
+{
+    char text[UUID_TEXT_SIZE] = "";
+    if (value.size == sizeof(text) - 1) {
+        memcpy(text, value.data, value.size);
+    }
+    return uuid_parse(text, out_guid);
 }
 
 bool dsync_number(struct bytes value, uint64_t *out_n)

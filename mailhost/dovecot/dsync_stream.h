@@ -11,12 +11,14 @@
  * The order of the fields depends on the version of Dovecot, so the names in the greeting count.
  * \002 is a field that is absent. Values stay escaped: \001t is a tab, \001n a line feed.
  *
- * A stream that breaks these rules is MALFORMED. So is an item with an unknown letter: nothing may
- * pass that we do not understand. */
+ * A stream that breaks these rules is MALFORMED. So is an item with an unknown letter, and a
+ * greeting that names a kind or a field twice, or escapes a name. Nothing may pass that Dovecot
+ * could read in another way than we do. */
 #ifndef MQ_MAILHOST_DOVECOT_DSYNC_STREAM_H
 #define MQ_MAILHOST_DOVECOT_DSYNC_STREAM_H
 
 #include "base/buffer.h"
+#include "base/identity.h"
 
 #define DSYNC_LINE_MAX    (1024u * 1024u) /* 374 bytes were seen; deleted folders need 44 each */
 #define DSYNC_KINDS       "HSNDBACRMFX"
@@ -26,9 +28,19 @@
 #define DSYNC_FIELD_LIST(X)                     \
     X(RECEIVES, "backup_recv")                  \
     X(KEEPS, "no_backup_overwrite")             \
+    X(SENDS, "backup_send")                     \
+    X(HOSTNAME, "hostname")                     \
+    X(NAMESPACES, "sync_ns_prefix")             \
+    X(ONLY_NAME, "sync_box")                    \
+    X(ONLY_GUID, "sync_box_guid")               \
+    X(SYNC_TYPE, "sync_type")                   \
+    X(EXCLUDES, "exclude_mailboxes")            \
+    X(REQUESTS, "send_mail_requests")           \
+    X(HASHED_HEADERS, "hashed_headers")         \
+    X(ALT_CHAR, "alt_char")                     \
+    X(COMMITS, "import_commit_msgs_interval")   \
     X(MAILBOX, "mailbox_guid")                  \
     X(LAST_UID, "last_common_uid")              \
-    X(LAST_MESSAGES, "last_messages_count")     \
     X(NAME, "name")                             \
     X(EXISTENCE, "existence")                   \
     X(UIDVALIDITY, "uid_validity")              \
@@ -108,6 +120,10 @@ enum status dsync_stream_write(const struct dsync_stream *s, char kind,
 
 /* Appends a text as values have it. TOO_BIG, NO_MEMORY. */
 enum status dsync_escape(struct bytes text, struct buffer *out);
+/* The GUID of a message as an expunge has it: itself if it has 128 bits in hex, else a hash. */
+struct uuid dsync_guid128(struct bytes guid);
+/* 32 hex digits in a value. false: absent, or something else. */
+bool dsync_uuid(struct bytes value, struct uuid *out_guid);
 /* A decimal number in a value. false: absent, or none. */
 bool dsync_number(struct bytes value, uint64_t *out_n);
 

@@ -31,7 +31,7 @@
 #define MQ_MAILHOST_DOVECOT_IMAP_PULL_H
 
 #include "mailhost/dovecot/imap_parser.h"
-#include "mailhost/dovecot/mailbox_name.h"
+#include "mailhost/base/mailbox_name.h"
 #include "mailhost/dovecot/namespaces.h"
 
 #define PULL_PAGE_MESSAGES_MAX 1000u

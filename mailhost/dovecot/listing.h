@@ -13,7 +13,7 @@
 
 #include "base/buffer.h"
 #include "base/identity.h"
-#include "mailhost/dovecot/mailbox_name.h"
+#include "mailhost/base/mailbox_name.h"
 #include "mailhost/helper/doveadm_command.h"
 
 #define LISTING_LINE_MAX    4096u

@@ -5,7 +5,7 @@
 #include <strings.h>
 #include <xxhash.h>
 
-#include "mailhost/dovecot/mailbox_name.h"
+#include "mailhost/base/mailbox_name.h"
 
 enum status namespaces_add(struct namespaces *s, const char *prefix, size_t size, bool personal)
 {

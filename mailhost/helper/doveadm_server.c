@@ -3,7 +3,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <poll.h>
+#include <pwd.h>
 #include <spawn.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -265,6 +267,49 @@ bool doveadm_server_receive(struct doveadm_server *s)
 bool doveadm_server_run(struct doveadm_server *s, const char *const *words)
 {
     return doveadm_server_send(s, words) && doveadm_server_receive(s);
+}
+
+/* Dovecot answers {"USER":{"FIELD":"VALUE"}}. A quote inside a name is escaped. Returns "" if the
+ * answer has no such field. */
+static const char *user_field(struct doveadm_server *s, const char *field)
+{
+    char key[16];
+    if (!doveadm_server_run(s, WORDS("user", "-f", field, s->user))) {
+        return NULL;
+    }
+    snprintf(key, sizeof(key), "{\"%s\":\"", field);
+    char *value = strstr(s->answer + 1, key);
+    value = value != NULL ? value + strlen(key) : s->answer + s->answer_n;
+    value[strcspn(value, "\"\n")] = '\0';
+    return value;
+}
+
+bool doveadm_server_owns_name(struct doveadm_server *s)
+{
+    const char *value = user_field(s, "user");
+    return value != NULL &&
+           (value[0] == '\0' || strcmp(value, s->user) == 0 ||
+            doveadm_server_fail(s, DSYNC_FAILED, "Dovecot takes this name for that of %.200s",
+                                value));
+}
+
+/* Dovecot takes a number or a name. Without either it uses the ids that it runs with. */
+bool doveadm_server_account(struct doveadm_server *s, struct doveadm_account *out)
+{
+    const char *value = user_field(s, "uid");
+    if (value == NULL) {
+        return false;
+    }
+    const struct passwd *user = getpwnam(value);
+    out->uid = user != NULL ? user->pw_uid : value[0] ? (uid_t)strtoul(value, NULL, 10) : geteuid();
+    if ((value = user_field(s, "gid")) == NULL) {
+        return false;
+    }
+    const struct group *group = getgrnam(value);
+    out->gid = group != NULL ? group->gr_gid
+               : value[0]    ? (gid_t)strtoul(value, NULL, 10)
+                             : getegid();
+    return true;
 }
 
 bool doveadm_server_expect(struct doveadm_server *s, const char *text)

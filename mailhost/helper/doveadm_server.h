@@ -33,6 +33,11 @@ struct doveadm_server {
     char answer[ANSWER_MAX + 1];
 };
 
+struct doveadm_account { /* as which Dovecot opens the mail of a user */
+    uid_t uid;
+    gid_t gid;
+};
+
 /* Sends a command, and reads its answer. words: ends with NULL. */
 bool doveadm_server_run(struct doveadm_server *s, const char *const *words);
 /* The next value of the answer; valid until the next command. NULL: there is none. */
@@ -41,6 +46,9 @@ const char *doveadm_server_value(struct doveadm_server *s);
 const char *doveadm_value(char *answer, size_t size, size_t *at);
 /* Does this Dovecot have the namespace KEPT_PREFIX, in [copy] kept_directory? Asks as `user`. */
 bool doveadm_server_keeps(struct doveadm_server *s);
+/* Fails if Dovecot resolves the user's name to another one. */
+bool doveadm_server_owns_name(struct doveadm_server *s);
+bool doveadm_server_account(struct doveadm_server *s, struct doveadm_account *out);
 /* Sets `end` and `why`. Returns false. */
 bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

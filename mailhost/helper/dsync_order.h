@@ -5,11 +5,11 @@
 #define MQ_MAILHOST_HELPER_DSYNC_ORDER_H
 
 #include "mailhost/helper/doveadm_command.h"
+#include "proto/undelete.h"
 
 /* For about 2,200 mailboxes. A run without a state is slower, and copies the same. */
 #define DSYNC_STATE_MAX   (128u * 1024u)
 #define DSYNC_MAILBOX_MAX 1000u /* bytes of a name */
-#define DSYNC_UIDS_MAX    (16u * 1024u)
 #define DSYNC_WHY_MAX     1024
 
 /* UIDs and MODSEQs that a lost home may have given out, and never reported. */
@@ -33,6 +33,12 @@ enum dsync_task {
     DSYNC_KEEP,
     DSYNC_DISCARD,
     DSYNC_RENEW,
+    DSYNC_PRUNE,        /* the messages go to the kept mail (kept.h) */
+    DSYNC_PRUNE_FOLDER, /* the same, and then the mailbox goes if it is empty */
+    /* No runs (undelete.h): */
+    DSYNC_UNDELETE_LEND, /* the text of DSYNC_OK is a struct dsync_mailbox */
+    DSYNC_UNDELETE_KEEP,
+    DSYNC_UNDELETE_HERE,
     DSYNC_TASKS
 };
 
@@ -54,6 +60,7 @@ struct dsync_order {
     char user[USER_NAME_MAX + 1];
     struct folder_names names;
     struct dsync_mailbox mailbox;
+    struct undelete undelete;
 };
 
 enum dsync_end {

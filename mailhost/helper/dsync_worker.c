@@ -9,20 +9,27 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "base/list.h"
+#include "mailhost/base/uid_set.h"
+#include "mailhost/helper/kept.h"
+#include "mailhost/helper/undelete.h"
 #include "mailhost/helper/work_folder.h"
 
 /* A younger connection has Dovecot's present settings. And an idle one gives its process back. */
 #define CONNECTION_MS  60000
+#define RESOLVED_MAX   16384u
+#define RESOLVED_MS    3600000u
 #define DSYNC_GREETING "\n+\nVERSION\tdsync\t"
 
 struct worker {
     struct doveadm_server dovecot;
     struct sockaddr_un door; /* where Dovecot connects to; no path: it is closed */
     int door_fd;
-    char silence[24]; /* seconds after which dsync gives up */
+    char silence[24];                /* seconds after which dsync gives up */
+    uint64_t resolved[RESOLVED_MAX]; /* hashes of names that Dovecot resolves to themselves */
 };
 
 /* ---- the door: one socket for one connection ---- */
@@ -156,6 +163,19 @@ static bool pull(struct doveadm_server *s, const struct dsync_order *o)
     return run_sync(w, o, WORDS("-R", "-g", guid, "-s", ""));
 }
 
+/* Dovecot may take the name for that of another user, who is at home here. */
+static bool is_own_name(struct worker *w)
+{
+    struct doveadm_server *s = &w->dovecot;
+    uint64_t hash = XXH3_64bits_withSeed(s->user, strlen(s->user),
+                                         clock_monotonic_ms(&clock_system) / RESOLVED_MS);
+    uint64_t *resolved = &w->resolved[hash % RESOLVED_MAX];
+    if (*resolved != hash && doveadm_server_owns_name(s)) {
+        *resolved = hash;
+    }
+    return *resolved == hash;
+}
+
 /* The `+` that dsync-server begins with may also end a command, and then Dovecot reads the next one
  * from this connection. So the feed gets it only after dsync's own greeting. */
 static bool run_copy(struct worker *w, const struct dsync_order *o)
@@ -163,7 +183,8 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
     struct doveadm_server *s = &w->dovecot;
     struct folder_name probe = {""};
     char user[sizeof(o->user) + 2];
-    if (!uuid_zero(&o->mailbox.guid) && !work_folder_find(s, &o->mailbox.guid, &probe)) {
+    if (!is_own_name(w) ||
+        (!uuid_zero(&o->mailbox.guid) && !work_folder_find(s, &o->mailbox.guid, &probe))) {
         return false;
     }
     if (probe.text[0] != '\0') {
@@ -200,14 +221,18 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
     bool uids = o->task >= DSYNC_LEND;
     return o->task < DSYNC_TASKS && IS_STRING(o->user) && doveadm_user_valid(o->user) &&
            IS_STRING(o->mailbox.name) && IS_STRING(o->names.prefix) &&
-           text_n <= (uids ? DSYNC_UIDS_MAX : DSYNC_STATE_MAX) &&
+           text_n <= (uids ? UID_SET_BYTES_MAX : DSYNC_STATE_MAX) &&
            strspn(text, uids ? "0123456789:," : base64) == text_n;
 }
 
-static bool carry_out(struct worker *w, const struct dsync_order *o, const char *text)
+static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
 {
     struct doveadm_server *s = &w->dovecot;
     s->user = o->user;
+    if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL || o->task == DSYNC_RESTORE ||
+        o->task >= DSYNC_LEND) {
+        (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
+    }
     if (o->tidy >= TIDY_PROBE) {
         work_folder_remove(s, o, WORK_PROBE);
     }
@@ -242,6 +267,15 @@ static bool carry_out(struct worker *w, const struct dsync_order *o, const char 
             return work_folder_discard(s, o, text);
         case DSYNC_RENEW:
             return work_folder_renew(s, o, text);
+        case DSYNC_PRUNE:
+        case DSYNC_PRUNE_FOLDER:
+            return kept_prune(s, o, text);
+        case DSYNC_UNDELETE_LEND:
+            return undelete_lend(s, o, &o->mailbox);
+        case DSYNC_UNDELETE_KEEP:
+            return undelete_keep(s, o, &o->mailbox);
+        case DSYNC_UNDELETE_HERE:
+            return undelete_here(s, o);
         case DSYNC_CONNECT:
         case DSYNC_TASKS:
             break;
@@ -275,6 +309,8 @@ static void work(struct worker *w)
     } else if (order.o.task == DSYNC_LIST || order.o.task == DSYNC_CHANGES) {
         bool fits = s->answer_n <= DSYNC_STATE_MAX;
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
+    } else if (order.o.task == DSYNC_UNDELETE_LEND) {
+        say(w, DSYNC_OK, (const char *)&order.o.mailbox, sizeof(order.o.mailbox), -1);
     } else if (order.o.task != DSYNC_COPY) {
         const char *state = order.o.task == DSYNC_HOME ? doveadm_server_value(s) : NULL;
         say(w, DSYNC_OK, state,
@@ -282,15 +318,28 @@ static void work(struct worker *w)
     }
 }
 
-void dsync_worker_serve(int feed, const struct feed_config *config)
+static struct worker worker; /* a process is one worker */
+
+static struct doveadm_server *begin(int feed, const struct feed_config *config)
 {
-    static struct worker w;
-    struct doveadm_server *s = &w.dovecot;
+    struct doveadm_server *s = &worker.dovecot;
     s->config = config;
     s->feed = feed;
     s->leave = leave;
     s->fd = -1;
-    snprintf(w.silence, sizeof(w.silence), "%u",
+    return s;
+}
+
+void dsync_worker_expire(int feed, const struct feed_config *config)
+{
+    kept_expire(begin(feed, config));
+    _exit(0);
+}
+
+void dsync_worker_serve(int feed, const struct feed_config *config)
+{
+    struct doveadm_server *s = begin(feed, config);
+    snprintf(worker.silence, sizeof(worker.silence), "%u",
              (unsigned)((config->pull_deadline_ms + 999) / 1000));
     umask(0077);
     while (true) {
@@ -298,7 +347,7 @@ void dsync_worker_serve(int feed, const struct feed_config *config)
             doveadm_server_disconnect(s);
         }
         if (doveadm_server_wait(s, feed, s->fd, s->fd < 0 ? -1 : CONNECTION_MS) == feed) {
-            work(&w);
+            work(&worker);
         } else {
             doveadm_server_disconnect(s);
         }

@@ -26,5 +26,7 @@
 
 /* Works for the feed at this socket. Does not return. */
 void dsync_worker_serve(int feed, const struct feed_config *config) __attribute__((noreturn));
+/* Removes old kept mail (kept.h). It ends early when the feed closes this socket. */
+void dsync_worker_expire(int feed, const struct feed_config *config) __attribute__((noreturn));
 
 #endif

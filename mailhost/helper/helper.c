@@ -19,7 +19,9 @@
 
 #include "mailhost/helper/answer_filter.h"
 #include "mailhost/helper/doveadm_server.h"
+#include "base/clock.h"
 #include "mailhost/helper/dsync_worker.h"
+#include "mailhost/helper/kept.h"
 
 #define EXIT_REFUSED 64
 #define EXIT_FAILED  74
@@ -330,6 +332,7 @@ struct children {
     uint64_t keepers;
     unsigned workers_n;
     pid_t workers[HELPER_WORKERS_MAX];
+    uint64_t expire_at_ms;
 };
 
 /* There is one keeper for a sweep, one for a look for hints, and one for each visit. More must
@@ -370,6 +373,23 @@ static void start(struct children *c, int feed, const struct order *o,
     }
 }
 
+static void expire_if_due(struct children *c, int feed, const struct feed_config *config)
+{
+    uint64_t now_ms = clock_monotonic_ms(&clock_system);
+    if (now_ms < c->expire_at_ms || c->workers_n == HELPER_WORKERS_MAX ||
+        access(config->kept_directory, F_OK) != 0) {
+        return;
+    }
+    c->expire_at_ms = now_ms + config->retention_ms / KEPT_PASSES;
+    pid_t pid = fork();
+    if (pid == 0) {
+        dsync_worker_expire(feed, config);
+    }
+    if (pid > 0) {
+        c->workers[c->workers_n++] = pid;
+    }
+}
+
 void helper_serve(int socket, const struct feed_config *config)
 {
     struct order o;
@@ -384,6 +404,7 @@ void helper_serve(int socket, const struct feed_config *config)
         for (unsigned i = 0; i < o.fds_n; i++) {
             close(o.fds[i]);
         }
+        expire_if_due(&children, feed, config);
     }
     /* The others end, too, because the feed has. When we are gone, systemd kills what is left, and
      * a worker could not remove its socket. */

@@ -17,6 +17,7 @@
  *
  * Root executes this room, and of the lower rooms only these parts:
  *   - base/settings.h and mailhost/base/feed_config.h read the configuration, and look up values
+ *   - mailhost/base/uid_set.h, mailhost/base/mailbox_name.h and proto/undelete.h, which are pure
  *   - small functions of base/ for text, buffers, UUIDs and the clock
  * Under systemd that is all, because the feed never is root. When root starts the feed by hand,
  * main() also reads the key and the certificates (proto/tls.h), and opens the socket to the helper.

@@ -93,6 +93,7 @@ struct feed_user {
     struct ask_lease lease;
     bool leads;         /* the record follows this store, so the user is at home here */
     bool expects_mail;  /* its next visit is a quick one */
+    bool copier_looks;  /* the copier has asked for it, and expects no mail */
     unsigned misled;    /* such visits in a row that found nothing */
     uint64_t raised_ms; /* when this store became the home, and skipped UIDs; 0: it did not */
     struct copy_user copy;

@@ -27,6 +27,12 @@ static void forget_boxes(struct visit *v)
 
 void visit_closed(struct visit *v)
 {
+    for (uint32_t i = 0; i < v->boxes_n; i++) {
+        const struct visit_box *b = &v->boxes[i];
+        uint32_t came = b->uidnext > b->had_uidnext ? b->uidnext - b->had_uidnext : 0;
+        v->gained |= came > 0 || b->messages > b->had;
+        v->shrunk |= b->messages < (uint64_t)b->had + came;
+    }
     forget_boxes(v);
     free(v->boxes);
     free(v->gone);
@@ -418,6 +424,7 @@ static struct deletions count_losses(const struct visit *v)
                 .came = !skipped && b->uidnext > b->had_uidnext ? b->uidnext - b->had_uidnext : 0,
                 .had = b->had,
                 .has = b->messages,
+                .went_back = b->uidnext < b->had_uidnext,
                 .lost_today = d.day.since_ms != 0 ? b->lost_today : 0,
             });
     }
@@ -438,9 +445,6 @@ void visit_judge_losses(struct visit *v)
     v->had = d.had;
     if (!v->user->leads || w->config->mass_deletions != MASS_DELETIONS_HOLD) {
         return; /* what a copy loses is only absent there */
-    }
-    if (limit == DELETIONS_PASS && deletions_wait(&d)) {
-        v->user->copy.keeps_until_ms = uv_now(w->loop) + DELETIONS_WAIT_MS;
     }
     if (limit != DELETIONS_PASS && !v->user->holding) {
         v->user->holding = true;

@@ -120,9 +120,10 @@ struct visit {
     enum status refused; /* by the cluster; OK: it was not */
     struct ask ask;      /* the question under way */
     uint64_t started_ms;
-    uint64_t cpu_us; /* of its children */
-    bool first;      /* the cluster's cursors were not known before */
-    bool reported;   /* something that the cluster did not have */
+    uint64_t cpu_us;     /* of its children */
+    bool first;          /* the cluster's cursors were not known before */
+    bool reported;       /* something that the cluster did not have */
+    bool gained, shrunk; /* messages or mailboxes have come, or gone, since the last report */
     struct uuid query_after;
     struct dsync *dovecot; /* for QUICK; borrowed. NULL: the step is left out */
     uint64_t digest; /* if QUICK was enough: of what it saw (mailhost/dovecot/dsync_state.h) */

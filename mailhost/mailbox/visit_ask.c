@@ -163,7 +163,7 @@ static void deleted_applied(struct visit *v)
     m->diverged = 0;
     m->cursor = (struct pull_cursor){0};
     v->world->counters->deleted++;
-    v->reported = true;
+    v->reported = v->shrunk = true;
     v->gone_at++;
     visit_advance(v);
 }

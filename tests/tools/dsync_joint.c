@@ -1,10 +1,10 @@
 /* Runs `doveadm sync -1` from one Dovecot to another, through the deletion filter
  * (mailhost/copy/deletion_filter.h).
  *
- *   dsync_joint HOME COPY USER STATE [held|-] [TAPE] <RECORD
+ *   dsync_joint HOME COPY USER STATE [TAPE]
  *
  * HOME and COPY are the sockets doveadm-server of the two. STATE is what the last run printed, or
- * empty. Each line of RECORD is a mailbox that the record has at home: GUID MESSAGES UIDNEXT.
+ * empty.
  *
  * Prints `done STATE`, `ended WHY` if the deletion filter has ended the run, or `failed` and what
  * Dovecot at home says. TAPE gets both directions as they came, for
@@ -21,7 +21,6 @@
 
 #include "mailhost/copy/deletion_filter.h"
 
-#define MAILBOXES_MAX   1000
 #define ANSWER_MAX      (1024 * 1024)
 #define RUN_SECONDS_MAX 60
 
@@ -167,34 +166,21 @@ static void join(int home, int copy)
     close(copy);
 }
 
-static size_t read_record(struct deletion_filter_mailbox known[MAILBOXES_MAX])
-{
-    char guid[UUID_TEXT_SIZE];
-    size_t n = 0;
-    while (n < MAILBOXES_MAX &&
-           scanf("%32s %lu %u", guid, &known[n].home_messages, &known[n].home_uidnext) == 3) {
-        if (!uuid_parse(guid, &known[n++].guid)) {
-            die(guid);
-        }
-    }
-    return n;
-}
-
 int main(int argc, char **argv)
 {
-    static struct deletion_filter_mailbox known[MAILBOXES_MAX];
+    static const struct setting_list none;
     char directory[] = "/tmp/joint.XXXXXX", path[64];
     struct sockaddr_un a;
     if (argc < 5 || mkdtemp(directory) == NULL) {
-        fprintf(stderr, "usage: dsync_joint HOME COPY USER STATE [held|-] [TAPE] <RECORD\n");
+        fprintf(stderr, "usage: dsync_joint HOME COPY USER STATE [TAPE]\n");
         return 2;
     }
     alarm(RUN_SECONDS_MAX);
     copy_socket = argv[2];
     user = argv[3];
-    tape = argc > 6 ? fopen(argv[6], "w") : NULL;
-    deletion_filter_init(&filter, known, read_record(known),
-                         argc > 5 && strcmp(argv[5], "held") == 0);
+    tape = argc > 5 ? fopen(argv[5], "w") : NULL;
+    deletion_filter_init(&filter,
+                         &(struct deletion_filter_rules){.prefix = "", .namespaces = &none});
 
     snprintf(path, sizeof(path), "%s/copy", directory);
     int listener = unix_socket(path, &a);

@@ -1,7 +1,7 @@
-"""Accidents at home do not reach the copy, and everyday deletions do.
+"""No run takes mail from the copy, whatever has happened at home.
 
 Two real Dovecots are joined through mailhost/copy/deletion_filter.h by tests/tools/dsync_joint.c.
-The test plays the feeds: it starts each run, and it decides when the record learns of a change.
+The test plays the feeds, and starts each run.
 
 With MQ_TAPES=DIRECTORY, that directory gets the streams of all runs (tests/recorded/dsync).
 """
@@ -17,7 +17,6 @@ from lib.lab import run
 
 ANNA = "anna@beijing.test"
 MESSAGE = b"Subject: x\n\n.\nCe\t1\n..\n."  # these lines have a meaning in a dsync stream
-DELETION_FILTER_SLACK = 9
 pytestmark = [pytest.mark.root, pytest.mark.seconds(3)]
 
 
@@ -26,7 +25,7 @@ class Pair:
         self.lab, self.name = lab, name
         self.home, self.copy = Dovecot(lab, "home"), Dovecot(lab, "copy")
         self.maildir = self.home.home(ANNA) / "Maildir"
-        self.record, self.state, self.runs = "", "", 0
+        self.state, self.runs = "", 0
         for dovecot in (self.home, self.copy):
             dovecot.version, dovecot.format = version, "maildir"
             dovecot.start(ANNA)
@@ -35,7 +34,7 @@ class Pair:
         """Both stores get 30 messages in each folder."""
         for folder in folders:
             self.gets_mail(folder, 30)
-        self.report()
+        self.mail_at(self.home)  # Dovecot gives each folder its GUID
         self.run()
         assert self.run() == "done" and self.is_equal()
         self._first_copy = self.mail_at(self.copy)
@@ -49,20 +48,14 @@ class Pair:
     def expunge(self, query):
         self.home.adm(f"expunge -u {ANNA} mailbox {query}")
 
-    def report(self):
-        """The record learns what the home has now."""
-        rows = self.home.table(f"mailbox status -u {ANNA} 'messages uidnext guid' *")
-        self.record = "".join(sorted(f"{guid} {messages} {uidnext}\n"
-                                     for _, messages, uidnext, guid in rows))
-
-    def run(self, held=False, with_state=True):
+    def run(self, with_state=True):
         """Returns "done", "ended" if the filter has ended the run, or "failed"."""
         self.runs += 1
         tapes = os.environ.get("MQ_TAPES")
         tape = [Path(tapes, f"{self.name}-{self.home.version}.{self.runs}")] if tapes else []
         said = run(self.lab.build / "dsync_joint", self.home.dir / "run/doveadm-server",
                    self.copy.dir / "run/doveadm-server", ANNA, self.state if with_state else "",
-                   "held" if held else "-", *tape, input=self.record).stdout
+                   *tape).stdout
         print(said, end="")
         end, _, rest = said.strip().partition(" ")
         self.state = rest if end == "done" else ""
@@ -76,8 +69,9 @@ class Pair:
         assert self.mail_at(self.copy) == self.mail_at(self.home)
         return True
 
-    def copy_is_untouched(self):
-        assert self.mail_at(self.copy) == self._first_copy
+    def copy_has_all(self):
+        """It has what it had at first, and what the home has now, under the same UIDs."""
+        assert set(self.mail_at(self.copy)) == {*self._first_copy, *self.mail_at(self.home)}
         return True
 
 
@@ -90,68 +84,28 @@ def pair(request, lab, seed):
     assert re.findall(r".*(?:dsync.*Error|Panic).*", pair.home.log() + pair.copy.log()) == []
 
 
-def test_a_few_deletions_pass_at_once_and_an_emptied_trash_after_its_report(pair):
-    pair.begin_with("INBOX", "Trash")
-    pair.expunge("INBOX uid 3:7")
-    pair.gets_mail("INBOX", 2)
-    assert pair.run() == "done" and pair.is_equal()
-
+@pytest.mark.parametrize("with_state", [True, False], ids=["state", "no-state"])
+def test_new_mail_passes_and_deletions_do_not(pair, with_state):
+    pair.begin_with("INBOX", "Trash", "Work")
+    pair.expunge("INBOX uid 3:7,29:30")
     pair.expunge("Trash all")
-    assert pair.run() == "ended"
-    pair.report()
-    assert pair.run() == "done" and pair.is_equal()
-
-
-def test_an_inbox_that_pop3_has_emptied_is_emptied_after_its_report(pair):
-    pair.begin_with("INBOX")
-    pair.gets_mail("INBOX", 20)
-    pair.expunge("INBOX all")
-    assert pair.run() == "ended" and pair.copy_is_untouched()
-    pair.report()
-    assert pair.run() == "done" and pair.is_equal()
-
-
-def test_many_runs_without_a_report_add_up_to_no_large_loss(pair):
-    pair.begin_with("A", "B", "C", "INBOX")
-    for folder in ("A", "B", "C", "INBOX"):
-        pair.expunge(f"{folder} uid 1:5")
-        pair.run()
-    assert len(pair.mail_at(pair.copy)) >= 120 - DELETION_FILTER_SLACK
+    pair.home.adm(f"mailbox delete -u {ANNA} Work")
+    for _ in range(2):
+        pair.gets_mail("INBOX", 2)
+        assert pair.run(with_state) == "done" and pair.copy_has_all()
 
 
 @pytest.mark.parametrize("index", ["index-stays", "index-goes"])
-def test_the_copy_keeps_removed_files_until_they_are_released(pair, index):
+def test_the_copy_keeps_removed_files_under_their_uids(pair, index):
     pair.begin_with("INBOX")
-    for file in pair.home.message_files(ANNA)[:15]:
+    files = pair.home.message_files(ANNA)
+    for file in files[:15] + files[-5:]:
         file.unlink()
     for file in pair.maildir.glob("dovecot.index*") if index == "index-goes" else ():
         file.unlink()
     pair.gets_mail("INBOX", 1)
-    assert pair.run() in ("ended", "failed") and pair.copy_is_untouched()
-    assert pair.run(with_state=False) == "ended" and pair.copy_is_untouched()
-
-    # While the deletions are held, new mail passes and further deletions do not.
-    pair.report()
-    assert pair.run(held=True) == "done"
-    pair.gets_mail("INBOX", 2)
-    pair.home.adm(rf"flags add -u {ANNA} '\Flagged' mailbox INBOX uid 31")
-    pair.expunge("INBOX uid 30")
-    assert pair.run(held=True) == "done"
-    assert len(pair.mail_at(pair.copy)) == 33
-
-    # After the release, the state of the last run would hide the deletions.
-    pair.report()
-    pair.gets_mail("INBOX", 1)
-    assert pair.run() == "ended"
-    assert pair.run() == "done" and pair.is_equal()
-
-
-def test_a_deleted_folder_is_deleted_after_its_report(pair):
-    pair.begin_with("INBOX", "Work")
-    pair.home.adm(f"mailbox delete -u {ANNA} Work")
-    assert pair.run() == "ended" and pair.copy_is_untouched()
-    pair.report()
-    assert pair.run() == "done" and pair.is_equal()
+    pair.run()
+    assert pair.run(with_state=False) == "done" and pair.copy_has_all()
 
 
 def test_a_lost_layout_leaves_the_copy_alone(pair):
@@ -160,33 +114,37 @@ def test_a_lost_layout_leaves_the_copy_alone(pair):
     shutil.rmtree(pair.maildir / ".B")
     for file in [*pair.maildir.glob("dovecot.list*"), *pair.maildir.glob("dovecot.mailbox*")]:
         file.unlink()
-    assert pair.run() == "done" and pair.copy_is_untouched()
-    pair.report()
-    assert pair.run(with_state=False) == "done" and pair.copy_is_untouched()
+    assert pair.run() == "done" and pair.copy_has_all()
+    assert pair.run(with_state=False) == "done" and pair.copy_has_all()
 
 
-@pytest.mark.parametrize("held", [False, True], ids=["free", "held"])
-def test_a_new_folder_is_not_merged_with_a_deleted_one_of_its_name(pair, held):
+def test_a_new_folder_is_not_merged_with_a_deleted_one_of_its_name(pair):
     pair.begin_with("INBOX", "Work")
     pair.home.adm(f"mailbox delete -u {ANNA} Work")
     pair.gets_mail("Work", 2)
-    pair.report()
-    assert pair.run(held=held) == "done"
+    assert pair.run() == "done"
     assert pair.mail_at(pair.copy, "Work") == pair.mail_at(pair.home, "Work")
     assert len(pair.mail_at(pair.copy, "Work-*")) == 30
-    assert pair.run(with_state=False) == "done" and pair.is_equal()
 
 
 def test_an_empty_inbox_in_place_of_the_old_one_is_not_copied(pair):
     pair.begin_with("INBOX")
+    before = pair.mail_at(pair.copy)
     volume = pair.maildir.rename(pair.maildir.with_name("away"))
     pair.gets_mail("INBOX", 2)
-    pair.report()
+    pair.home.number(ANNA, "messages")  # Dovecot gives the new INBOX its GUID
     pair.run()
-    assert pair.run() == "ended" and pair.copy_is_untouched()
+    assert pair.run() == "ended" and pair.mail_at(pair.copy) == before
 
     shutil.rmtree(pair.maildir)
     volume.rename(pair.maildir)
     pair.gets_mail("INBOX", 1)
-    pair.report()
     assert pair.run() == "done" and pair.is_equal()
+
+
+def test_the_flags_of_the_home_win_although_the_copy_is_ahead(pair):
+    pair.begin_with("INBOX")
+    pair.copy.adm(f"mailbox update -u {ANNA} --min-highest-modseq 1000 INBOX")
+    for change in ("add", "remove", "add"):
+        pair.home.adm(rf"flags {change} -u {ANNA} '\Seen Urgent' mailbox INBOX uid 4")
+        assert pair.run() == "done" and pair.is_equal()

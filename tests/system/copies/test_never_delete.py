@@ -1,7 +1,7 @@
-"""Eight accidents at the home take nothing from the copy, and an ordinary day holds nobody.
+"""Eight accidents at the home destroy nothing at the copy, and an ordinary day holds nobody.
 
-Each accident has a user of its own. At the end an IMAP client must find each message of the ledger
-at the copy. A message may only be missing if its user has deleted it.
+Each accident has a user of its own. At the end the copy must have each message of the ledger, in a
+folder or among its kept mail. A message may only be missing if its user has deleted it.
 """
 import time
 
@@ -81,7 +81,7 @@ def test_no_accident_takes_mail_from_the_copy(sites, beijing, shanghai, cluster,
     # 4. Half of a mailbox is removed with rm, while a run is under way.
     count = len(half.accepted)
     half.gets_files(at=beijing, count=count * 15 // 100)
-    remove_oldest_files(home, half.user, count // 2, at_one_moment=not full)
+    remove_oldest_files(home, half.user, count // 2)
     eventually(lambda: half.user in held())
 
     # 5. A script deletes 50 messages a second.
@@ -110,29 +110,25 @@ def test_no_accident_takes_mail_from_the_copy(sites, beijing, shanghai, cluster,
     home.adm(f"expunge -u {old.user} mailbox INBOX uid 1:20")
     beijing.feed.thaw()
 
-    # Deletions that are not held wait for DELETIONS_WAIT_MS. These are the last ones that wait.
+    # The copy follows these deletions after all earlier ones that are not held.
     last.deletes(sorted(last.accepted)[:5], at=beijing)
     eventually(lambda: last.deleted & set(last.reads(at=shanghai)), equals=set())
     sites.wait_until_equal(moves.user, *ordinary)
     eventually(lambda: set(letters) <= set(old.reads(at=beijing)))
     eventually(lambda: stray.user in cluster.screen("status"))
 
-    # New mail still reaches the copy. So each user has had a run since the waiting has ended.
+    # New mail still reaches the copy.
     for client in (stray, layout, half, fast, *locked):
         client.gets_mail_by_lmtp(at=beijing)
-    eventually(lambda: ledger.lost(shanghai), equals=[])
+    eventually(lambda: ledger.destroyed(shanghai), equals=[])
     assert held().isdisjoint(ordinary)
     print(f"{sum(len(ledger.client(each).accepted) for each in users)} messages, 8 accidents")
 
 
-def remove_oldest_files(dovecot, user, count, at_one_moment):
-    """A run that sees only the first few files gone may pass that on: DELETION_FILTER_SLACK."""
+def remove_oldest_files(dovecot, user, count):
     time.sleep(0.5)  # a run for the newest mail begins
-    if at_one_moment:
-        dovecot.freeze()
     for file in dovecot.message_files(user)[:count]:
         file.unlink(missing_ok=True)
-    dovecot.thaw()
 
 
 def encrypt(dovecot, user, seconds_a_file):

@@ -166,6 +166,11 @@ class Dovecot(Process):
         files = [*self.home(user).rglob("cur/*"), *self.home(user).rglob("new/*")]
         return sorted(files, key=lambda file: file.name)
 
+    def kept_files(self, user):
+        """Returns the messages that this store keeps after their deletion."""
+        kept = self.dir / "kept" / user
+        return [*kept.glob("mail/.*/cur/*"), *kept.glob("mail/.*/new/*")]
+
     def replace_home(self, user, source):
         """Moves `source` to the place of the home, which Dovecot may make again at any moment."""
         def replace():

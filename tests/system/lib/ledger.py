@@ -40,6 +40,15 @@ class Ledger:
         """Returns (user, id) of accepted mail that no folder has unchanged, and no user deleted."""
         return self._judge(lambda client: client.accepted - client.deleting - set(client.reads(at)))
 
+    def destroyed(self, at):
+        """As lost(), but mail that the store keeps after its deletion still counts."""
+        def find(client):
+            present = set(client.reads(at))  # first, because mail goes from here to there
+            kept = {self.identify(re.sub(rb"\r?\n", b"\r\n", file.read_bytes()))
+                    for file in at.dovecot.kept_files(client.user)}
+            return client.accepted - client.deleting - present - kept
+        return self._judge(find)
+
     def doubled(self, at):
         return self._judge(lambda client: [id for id, n in Counter(client.reads(at)).items()
                                            if n > 1])
@@ -146,6 +155,12 @@ class Client:
             _ok(imap.uid("STORE", uids, "+FLAGS", r"(\Deleted)"))
             _ok(imap.uid("EXPUNGE", uids))
             self.deleted.update(ids)
+
+    def moves(self, ids, to, at, folder="INBOX"):
+        with self.imap(at) as imap:
+            uids = [uid for id, uid in self._read(imap, folder, readonly=False) if id in ids]
+            imap.create(f'"{to}"')  # it may exist
+            _ok(imap.uid("MOVE", ",".join(uids), f'"{to}"'))
 
     def _read(self, imap, folder, readonly=True):
         """Selects the folder, and returns (id, UID) of its messages."""

@@ -229,25 +229,20 @@ static void half_of_a_mailbox_may_go_in_two_looks(void)
     struct deletions first = after((struct deletions_box){.had = 120, .has = 80});
     struct deletions second = after((struct deletions_box){.had = 80, .has = 40, .lost_today = 40});
     CHECK_EQ(deletions_judge(&first, &store), DELETIONS_PASS);
-    CHECK(deletions_wait(&first));
     CHECK_EQ(deletions_judge(&second, &store), DELETIONS_OF_MAILBOX);
 }
 
-static void single_deletions_and_the_trash_do_not_wait(void)
+static void a_uidnext_that_falls_holds_even_one_message(void)
 {
-    struct deletions few = after((struct deletions_box){.had = 120, .has = 120 - DELETIONS_FEW});
-    struct deletions trash = after((struct deletions_box){.use = MAILBOX_TRASH, .had = 120});
-    struct deletions replaced = after((struct deletions_box){.had = 120, .has = 120, .came = 4});
-    struct deletions pop3 = after(
-        (struct deletions_box){.use = MAILBOX_INBOX, .ever = 125, .had = 25, .lost_today = 100});
-    CHECK_EQ(deletions_lost(&pop3), 0);
-    CHECK(!deletions_wait(&few) && !deletions_wait(&trash) && deletions_wait(&replaced));
+    const struct deletions_day store = {0};
+    struct deletions d = after((struct deletions_box){.had = 80, .has = 79, .went_back = true});
+    CHECK_EQ(deletions_judge(&d, &store), DELETIONS_WENT_BACK);
 }
 
 CHECK_MAIN
 {
+    RUN(a_uidnext_that_falls_holds_even_one_message);
     RUN(half_of_a_mailbox_may_go_in_two_looks);
-    RUN(single_deletions_and_the_trash_do_not_wait);
     RUN(an_ordinary_day_holds_nobody_and_an_accident_is_held);
     RUN(a_day_ends_after_24_hours);
     RUN(trash_is_known_by_common_names);

@@ -16,7 +16,8 @@
 
 #define HELLO        "VERSION\tdoveadm-server\t1\t0\n"
 #define GREETING     "\n+\nVERSION\tdsync\t"
-#define COPY_COMMAND "\tanna\tdsync-server\t-uanna\t-T\t60\n"
+#define USER_COMMAND "user\t-f\tuser\tanna\n"
+#define COPY_COMMAND "dsync-server\t-uanna\t-T\t60\n"
 
 static char dir[] = "/tmp/mq-test-dsync-XXXXXX";
 static struct feed_config config;
@@ -106,6 +107,20 @@ static void hears(int fd, const char *expected)
     CHECK_STR_EQ(text, expected);
 }
 
+/* A worker asks once whose name it is. */
+static void hears_copy_command(int fd)
+{
+    char next;
+    hears(fd, "\tanna\t");
+    CHECK_EQ(recv(fd, &next, 1, MSG_PEEK), 1);
+    if (next == 'u') {
+        hears(fd, USER_COMMAND);
+        says(fd, "{\"anna\":{}}\n+\n");
+        hears(fd, "\tanna\t");
+    }
+    hears(fd, COPY_COMMAND);
+}
+
 /* Also of what it has not read. */
 static void hears_end(int fd)
 {
@@ -185,7 +200,7 @@ static int stream_of_copy(void)
     unsigned n = opens;
     CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
     int fd = connected();
-    hears(fd, COPY_COMMAND);
+    hears_copy_command(fd);
     says(fd, GREETING);
     until(&opens, n + 1);
     until_got(GREETING);
@@ -269,13 +284,25 @@ static void a_copy_has_a_new_connection_for_each_run(void)
     finish();
 }
 
+static void no_run_writes_into_the_mail_of_another_name(void)
+{
+    begin();
+    CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
+    int fd = connected();
+    hears(fd, "\tanna\t" USER_COMMAND);
+    says(fd, "{\"anna\":{\"user\":\"anna@example.org\"}}\n+\n");
+    until_ended(DSYNC_FAILED, "Dovecot takes this name for that of anna@example.org");
+    close(fd);
+    finish();
+}
+
 /* Dovecot answers a command with + and then reads the next one. */
 static void the_feed_gets_no_connection_that_takes_commands(void)
 {
     begin();
     CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
     int fd = connected();
-    hears(fd, COPY_COMMAND);
+    hears_copy_command(fd);
     says_slowly(fd, "\n+\nVERSION\tdsyn");
     uv_run(&loop, UV_RUN_NOWAIT);
     CHECK_EQ(opens, 0u);
@@ -311,7 +338,7 @@ static void each_answer_of_dovecot_has_its_end(void)
         CHECK_EQ(dsync.state.size, 0u);
 
         CHECK_OK(dsync_start(&dsync, DSYNC_COPY, "anna", NULL, NULL));
-        hears(fd, COPY_COMMAND);
+        hears_copy_command(fd);
         says_slowly(fd, cases[i].answer);
         until_ended(cases[i].end, cases[i].why);
         close(fd);
@@ -695,6 +722,7 @@ CHECK_MAIN
     CHECK(bind(server, (struct sockaddr *)&a, sizeof(a)) == 0 && listen(server, 8) == 0);
     RUN(home_keeps_its_connection_and_gives_each_run_the_state_of_the_last);
     RUN(a_copy_has_a_new_connection_for_each_run);
+    RUN(no_run_writes_into_the_mail_of_another_name);
     RUN(the_feed_gets_no_connection_that_takes_commands);
     RUN(each_answer_of_dovecot_has_its_end);
     RUN(a_dovecot_that_is_gone_is_found_again);

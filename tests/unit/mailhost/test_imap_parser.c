@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "mailhost/dovecot/imap_parser.h"
-#include "mailhost/dovecot/mailbox_name.h"
+#include "mailhost/base/mailbox_name.h"
 #include "tests/lib/check.h"
 
 static struct imap_response parsed;

@@ -73,7 +73,7 @@ __attribute__((unused)) static unsigned ticks_until_done(struct rig *r)
 }
 
 struct slot_count {
-    uint64_t messages, bytes, diverged;
+    uint64_t messages, bytes, diverged, deleted;
 };
 
 /* Messages below the mark of a store that it lacks. */
@@ -114,6 +114,7 @@ __attribute__((unused)) static void check_mailbox_rows(struct env_txn *txn,
             of[i].messages += has;
             of[i].bytes += has ? row.size : 0;
             of[i].diverged += row.others >> i & 1;
+            of[i].deleted += row.expunged && (row.slots >> i & 1) != 0;
         }
     }
     env_cursor_close(rows);
@@ -122,6 +123,7 @@ __attribute__((unused)) static void check_mailbox_rows(struct env_txn *txn,
         CHECK_EQ(c->messages, of[c->slot].messages);
         CHECK_EQ(c->bytes, of[c->slot].bytes);
         CHECK_EQ(c->diverged, of[c->slot].diverged);
+        CHECK_EQ(c->deleted, of[c->slot].deleted);
         bool lacks = mailbox_cursor_live(m, c) && c->messages < m->current.messages;
         CHECK_EQ(c->missing_ms != 0, lacks);
         CHECK_EQ(c->mark_messages, lacked_below(txn, m, c));

@@ -100,11 +100,11 @@ static void check_box(struct rig *r, uint32_t uidnext, uint64_t modseq, uint64_t
     rig_check_digest(r);
 }
 
-static void a_mailbox_deleted_at_home_is_held_by_its_copy_until_that_loses_it_too(void)
+static void without_a_home_a_mailbox_stays_until_its_last_store_loses_it(void)
 {
     struct two t;
     enum status s;
-    two_open(&t, "beijing");
+    two_open(&t, "");
     CHECK_STR_EQ(said(&t.r), "home=3*,copy=2 1:home,copy:2 2:home,copy:2 3:home:2");
     Mq__QueryResult *result = rig_mailbox(&t.r, "ada", 1, &s);
     uint64_t since = result->mailboxes[0]->change;
@@ -196,7 +196,7 @@ static void a_mailbox_that_comes_back_home_follows_home_again(void)
 static void the_lead_passes_to_the_oldest_store(void)
 {
     struct two t;
-    two_open(&t, "beijing");
+    two_open(&t, "");
     CHECK_OK(lease_at(&t.r, "ada", "other", "beijing"));
     struct token other = t.r.lease;
     CHECK_OK(report_all(&t.r, "other", 7, 1, 1, 16));
@@ -327,8 +327,8 @@ static void a_big_mailbox_leaves_its_copy_in_bounded_steps(void)
         ticks++;
     } while (due.due_ms == due.time_ms);
     CHECK_EQ(ticks, 4); /* 975 rows each */
-    CHECK_STR_EQ(said(&t.r), "copy=2* 1:copy:0 2:copy:0");
-    check_box(&t.r, 3001, 700, 2);
+    CHECK_STR_EQ(said(&t.r), "copy=0*");
+    check_box(&t.r, 3001, 700, 0);
     rig_close(&t.r);
 }
 
@@ -369,7 +369,7 @@ static void a_name_means_the_mailbox_that_is_held_at_home(void)
 
 CHECK_MAIN
 {
-    RUN(a_mailbox_deleted_at_home_is_held_by_its_copy_until_that_loses_it_too);
+    RUN(without_a_home_a_mailbox_stays_until_its_last_store_loses_it);
     RUN(both_stores_may_lose_it_before_a_tick);
     RUN(a_mailbox_that_comes_back_home_follows_home_again);
     RUN(the_lead_passes_to_the_oldest_store);

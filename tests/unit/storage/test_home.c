@@ -163,7 +163,7 @@ static void a_copy_that_still_has_a_deleted_mailbox_is_no_home(void)
     CHECK_OK(report_deleted(&r, "home"));
     CHECK_OK(rig_tick(&r));
     CHECK_OK(report_said(&r, "copy", "A1 B2"));
-    CHECK_STR_EQ(record(&r), "A1:copy B2:copy | copy 2");
+    CHECK_STR_EQ(record(&r), "B2:copy | copy 1");
     CHECK(!r.result->report->leads);
     rig_close(&r);
 }
@@ -626,8 +626,96 @@ static void a_message_that_never_arrives_gets_older_and_older(void)
     rig_close(&r);
 }
 
+/* ---- what a copy must delete ---- */
+
+/* "A1 c3": the surplus of the copy. Capitals are expunged. */
+static const char *surplus(struct rig *r)
+{
+    static char text[100];
+    uint8_t guid[16];
+    enum status s;
+    size_t n = 0;
+    memset(guid, 1, sizeof(guid));
+    check_rows(r);
+    RIG_QUERY(q, MESSAGES, messages, Mq__QueryMessages, MQ__QUERY_MESSAGES__INIT);
+    q_messages.user = (char *)(uintptr_t) "ada";
+    q_messages.mailbox = (ProtobufCBinaryData){sizeof(guid), guid};
+    q_messages.expunged = true;
+    q_messages.surplus = (char *)(uintptr_t) "copy";
+    Mq__QueryResult *rows = rig_query(r, &q, &s);
+    CHECK_OK(s);
+    text[0] = '\0';
+    for (size_t i = 0; i < rows->n_messages; i++) {
+        const Mq__MessageRow *m = rows->messages[i];
+        n += (size_t)snprintf(text + n, sizeof(text) - n, "%s%c%u", i > 0 ? " " : "",
+                              m->message->guid.data[0] | (m->expunged ? 0 : 0x20), m->message->uid);
+    }
+    mq__query_result__free_unpacked(rows, NULL);
+    return text;
+}
+
+static void the_record_names_what_the_home_has_deleted_until_the_copy_follows(void)
+{
+    struct rig r;
+    open_home(&r);
+    CHECK_OK(report_said(&r, "home", "B2 C3"));
+    CHECK_OK(report_said(&r, "copy", "A1 B2 C3 D4"));
+    CHECK_OK(report_said(&r, "home", "C3"));
+    CHECK_STR_EQ(surplus(&r), "B2 d4"); /* A1 is older than the first report of the home */
+    CHECK_OK(report_said(&r, "copy", "A1 C3"));
+    CHECK_STR_EQ(surplus(&r), "");
+    rig_close(&r);
+}
+
+static void a_copy_brings_no_released_deletion_back(void)
+{
+    struct rig r;
+    uint8_t guid[16];
+    Mq__MailboxAttributes release = MQ__MAILBOX_ATTRIBUTES__INIT;
+    Mq__Command c = MQ__COMMAND__INIT;
+    open_home(&r);
+    CHECK_OK(report_said(&r, "home", "A1"));
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    speak(&r, "home");
+    struct report *p = report_new(&r, "ada", "home", 1, 0, 5 + r.index);
+    p->c.hold = true;
+    CHECK_OK(report_run(&r, p));
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    memset(guid, 1, sizeof(guid));
+    release.user = (char *)(uintptr_t) "ada";
+    release.mailbox = (ProtobufCBinaryData){sizeof(guid), guid};
+    release.release = true;
+    c.body_case = MQ__COMMAND__BODY_MAILBOX_ATTRIBUTES;
+    c.mailbox_attributes = &release;
+    CHECK_OK(rig_run(&r, &c));
+    ticks_until_done(&r);
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    CHECK_STR_EQ(surplus(&r), "A1");
+    rig_close(&r);
+}
+
+static void a_mailbox_that_the_home_has_deleted_stays_deleted_until_a_home_reports_it(void)
+{
+    struct rig r;
+    open_home(&r);
+    CHECK_OK(report_said(&r, "home", "A1 B2"));
+    CHECK_OK(report_said(&r, "copy", "A1 B2"));
+    CHECK_OK(report_deleted(&r, "home"));
+    ticks_until_done(&r);
+    CHECK_OK(report_said(&r, "copy", "A1 B2"));
+    CHECK_STR_EQ(record(&r), "| copy 0");
+    CHECK_STR_EQ(surplus(&r), "A1 B2");
+    CHECK_OK(report_said(&r, "home", "A1 B2"));
+    CHECK_STR_EQ(record(&r), "A1:home,copy B2:home,copy | copy 2 home 2");
+    CHECK_STR_EQ(surplus(&r), "");
+    rig_close(&r);
+}
+
 CHECK_MAIN
 {
+    RUN(the_record_names_what_the_home_has_deleted_until_the_copy_follows);
+    RUN(a_copy_brings_no_released_deletion_back);
+    RUN(a_mailbox_that_the_home_has_deleted_stays_deleted_until_a_home_reports_it);
     RUN(the_first_store_at_the_users_site_is_the_home);
     RUN(a_user_whose_site_is_not_known_has_no_home);
     RUN(a_silent_home_keeps_the_lead_and_its_messages);

@@ -5,8 +5,8 @@
  * cluster wants '/' between levels. Where the separator is not '/', the two characters change
  * places, so that two names never become one. MALFORMED: the bytes are no valid UTF-8 or UTF-7.
  * TOO_BIG: the name is over the maximum. */
-#ifndef MQ_MAILHOST_DOVECOT_MAILBOX_NAME_H
-#define MQ_MAILHOST_DOVECOT_MAILBOX_NAME_H
+#ifndef MQ_MAILHOST_BASE_MAILBOX_NAME_H
+#define MQ_MAILHOST_BASE_MAILBOX_NAME_H
 
 #include <stddef.h>
 

@@ -1,5 +1,5 @@
 /* Mailbox names between UTF-8 and modified UTF-7. Every byte is checked; nothing is repaired. */
-#include "mailhost/dovecot/mailbox_name.h"
+#include "mailhost/base/mailbox_name.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,0 +1,307 @@
+/* clusterctl undelete: orders the feeds to bring deleted mail back (mailhost/helper/undelete.h).
+ *
+ * The plan comes from the record, which remembers deletions for a month. The feeds go by the mail
+ * that they have kept. A message was *moved* if it was deleted, and its GUID was added elsewhere. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "ctl/cli/moment.h"
+#include "ctl/client/page.h"
+#include "ctl/client/plan.h"
+#include "ctl/mail/home.h"
+#include "ctl/mail/mailbox.h"
+#include "ctl/mail/store.h"
+#include "proto/states.h"
+#include "proto/undelete.h"
+
+#define FOLDERS_SHOWN 20u
+#define GUID_SIZE     64u
+
+struct user {
+    char name[NAME_SIZE], home[NAME_SIZE];
+    uint64_t generation;
+};
+
+struct counts { /* messages since the moment */
+    uint64_t deleted, moved_away, moved_here, added;
+};
+
+struct folder {
+    struct uuid guid;
+    char name[NAME_SIZE];
+    bool covered; /* by --folder */
+    struct counts n;
+};
+
+struct change {
+    uint8_t guid[GUID_SIZE]; /* first, for compare_changes() */
+    bool deleted;
+    size_t folder;
+};
+
+struct job {
+    struct ctl *c;
+    struct undelete order;
+    const char *store;              /* NULL: users are named */
+    struct buffer users;            /* of struct user */
+    struct buffer folders, changes; /* of the user at hand */
+    struct counts all;
+    unsigned changed; /* folders */
+};
+
+static enum status append(struct job *j, struct buffer *list, const void *item, size_t size)
+{
+    return buffer_append(list, item, size) == OK
+               ? OK
+               : ctl_refuse(j->c, STATUS_NO_MEMORY, "out of memory");
+}
+
+static enum status add_user(struct job *j, const char *name)
+{
+    struct user u = {0};
+    snprintf(u.name, sizeof(u.name), "%s", name);
+    return append(j, &j->users, &u, sizeof(u));
+}
+
+static enum status add_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
+{
+    struct job *j = arg;
+    (void)shard;
+    return strcmp(h->store, j->store) == 0 ? add_user(j, h->user) : OK;
+}
+
+/* ---- what has happened to one user ---- */
+
+static enum status read_folders(struct job *j, struct user *u)
+{
+    Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
+    Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &body);
+    struct pages p = {.c = j->c, .user = u->name, .query = &query};
+    body.user = u->name;
+    while (pages_next(&p)) {
+        const Mq__Home *h = p.page->home;
+        if (h == NULL || h->store[0] == '\0' || h->next[0] != '\0') {
+            p.status = ctl_refuse(j->c, STATUS_CONFLICT,
+                                  "the user has no home, or is getting another one. clusterctl "
+                                  "home show says which");
+            break;
+        }
+        snprintf(u->home, sizeof(u->home), "%s", h->store);
+        u->generation = h->generation;
+        for (size_t i = 0; i < p.page->n_mailboxes && p.status == OK; i++) {
+            const Mq__Mailbox *m = p.page->mailboxes[i];
+            struct folder f = {.covered = undelete_covers(&j->order, m->name),
+                               .n.deleted = m->held_messages};
+            memcpy(&f.guid, m->guid.data, m->guid.len == sizeof(f.guid) ? m->guid.len : 0);
+            snprintf(f.name, sizeof(f.name), "%s", m->name);
+            p.status = append(j, &j->folders, &f, sizeof(f));
+        }
+    }
+    return pages_end(&p);
+}
+
+static enum status read_changes(struct job *j, struct user *u, size_t folder)
+{
+    struct folder *f = (struct folder *)j->folders.data + folder;
+    Mq__QueryMessages body = MQ__QUERY_MESSAGES__INIT;
+    Mq__Query query = QUERY_OF(MESSAGES, messages, &body);
+    struct pages p = {.c = j->c, .user = u->name, .query = &query};
+    body.user = u->name;
+    body.mailbox = (ProtobufCBinaryData){sizeof(f->guid), f->guid.bytes};
+    body.expunged = true;
+    body.changed_ms = j->order.since_ms;
+    while (pages_next(&p)) {
+        for (size_t i = 0; i < p.page->n_messages && p.status == OK; i++) {
+            const Mq__MessageRow *row = p.page->messages[i];
+            struct change x = {.deleted = row->expunged, .folder = folder};
+            ProtobufCBinaryData guid = row->message->guid;
+            memcpy(x.guid, guid.data, guid.len < sizeof(x.guid) ? guid.len : sizeof(x.guid));
+            p.status = append(j, &j->changes, &x, sizeof(x));
+        }
+    }
+    return pages_end(&p);
+}
+
+static int compare_changes(const void *a, const void *b)
+{
+    return memcmp(a, b, GUID_SIZE);
+}
+
+/* A message that was deleted in several folders comes back once. */
+static void count_changes(struct job *j)
+{
+    struct change *x = (struct change *)j->changes.data;
+    struct folder *folders = (struct folder *)j->folders.data;
+    size_t n = j->changes.size / sizeof(*x);
+    if (n > 0) {
+        qsort(x, n, sizeof(*x), compare_changes);
+    }
+    for (size_t first = 0, end = 0; first < n; first = end) {
+        struct folder *from = NULL, *to = NULL;
+        for (; end < n && compare_changes(&x[first], &x[end]) == 0; end++) {
+            struct folder *f = &folders[x[end].folder];
+            from = x[end].deleted && (from == NULL || f->covered) ? f : from;
+            to = x[end].deleted ? to : f;
+        }
+        if (from != NULL) {
+            ++*(to != NULL ? &from->n.moved_away : &from->n.deleted);
+        }
+        if (to != NULL) {
+            ++*(from != NULL ? &to->n.moved_here : &to->n.added);
+        }
+    }
+}
+
+static void show_folder(struct job *j, struct screen *s, const char *user, const struct folder *f)
+{
+    const struct counts *n = &f->n;
+    if (!f->covered || n->deleted + n->moved_away + n->moved_here + n->added == 0) {
+        return;
+    }
+    j->all.deleted += n->deleted;
+    j->all.moved_away += n->moved_away;
+    j->all.added += n->added;
+    if (j->changed++ < FOLDERS_SHOWN) {
+        screen_line(s,
+                    "  %s, %s: %" PRIu64 " deleted, %" PRIu64 " moved away, %" PRIu64
+                    " moved here, %" PRIu64 " added",
+                    user, f->name, n->deleted, n->moved_away, n->moved_here, n->added);
+    }
+    json_array_append_new(json_object_get(s->data, "folders"),
+                          json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "user", json_text(user),
+                                    "folder", json_text(f->name), "deleted", json_count(n->deleted),
+                                    "moved_away", json_count(n->moved_away), "moved_here",
+                                    json_count(n->moved_here), "added", json_count(n->added)));
+}
+
+static enum status plan_user(struct job *j, struct screen *s, struct user *u)
+{
+    buffer_clear(&j->folders);
+    buffer_clear(&j->changes);
+    ctl_doing(j->c, "user %.200s", u->name);
+    enum status status = read_folders(j, u);
+    size_t n = j->folders.size / sizeof(struct folder);
+    for (size_t i = 0; i < n && status == OK; i++) {
+        status = read_changes(j, u, i);
+    }
+    count_changes(j);
+    for (size_t i = 0; i < n && status == OK; i++) {
+        show_folder(j, s, u->name, (struct folder *)j->folders.data + i);
+    }
+    return status;
+}
+
+/* ---- the command ---- */
+
+static enum status choose_users(struct job *j)
+{
+    const struct arguments *a = &j->c->arguments;
+    struct store_sums sums;
+    enum status status = store_sums_fetch(j->c, false, &sums);
+    j->store = a->args_n == 1 && store_sums_of(&sums, a->args[0]).mailboxes > 0 ? a->args[0] : NULL;
+    store_sums_free(&sums);
+    if (status == OK && j->store != NULL) {
+        status = homes_each(j->c, j->store, add_home, j);
+    }
+    for (unsigned i = 0; status == OK && j->store == NULL && i < a->args_n; i++) {
+        status = add_user(j, a->args[i]);
+    }
+    return status != OK || j->users.size > 0
+               ? status
+               : ctl_refuse(
+                     j->c, STATUS_NOT_FOUND,
+                     "no user is at home in this store. clusterctl home list names the homes");
+}
+
+static void describe(const struct job *j, struct screen *s)
+{
+    char since[MOMENT_TEXT_SIZE];
+    uint64_t back = j->all.deleted + (j->order.moved ? j->all.moved_away : 0);
+    if (j->changed > FOLDERS_SHOWN) {
+        screen_line(s, "  and %s: -o json lists all",
+                    COUNT(j->changed - FOLDERS_SHOWN, "more folder", "more folders"));
+    }
+    screen_set(s, "since", json_time(j->order.since_ms));
+    screen_set(s, "messages", json_count(back));
+    screen_summary(s, "what %s lost since %s comes back: %s, and all folders that were deleted",
+                   COUNT(j->users.size / sizeof(struct user), "user has", "users have"),
+                   moment_format(j->order.since_ms, since), COUNT(back, "message", "messages"));
+    screen_note(
+        s,
+        "nothing is removed, so the %s since then. Only mail that a copy still keeps can "
+        "come back: 7 days, unless [copy] retention says otherwise",
+        COUNT(j->all.added, "message stays that was added", "messages stay that were added"));
+    if (j->all.moved_away > 0 && !j->order.moved) {
+        screen_note(s, "%s only moved. With --moved the old folder gets such mail back, too",
+                    COUNT(j->all.moved_away, "message was", "messages were"));
+    }
+}
+
+/* Users go on deleting mail, so the counts are no part of the hash. */
+static enum status make(struct plan *p, void *arg)
+{
+    struct job *j = arg;
+    enum status status = choose_users(j);
+    struct user *users = (struct user *)j->users.data;
+    screen_set(p->s, "folders", json_array());
+    plan_add_text(p, j->c->arguments.options.since);
+    plan_add_number(p, j->order.folder);
+    plan_add_number(p, j->order.moved);
+    for (size_t i = 0; status == OK && i < j->users.size / sizeof(*users); i++) {
+        status = plan_user(j, p->s, &users[i]);
+        plan_add_text(p, users[i].name);
+        plan_add_number(p, users[i].generation);
+    }
+    if (status == OK) {
+        describe(j, p->s);
+    }
+    return status;
+}
+
+static enum status apply(struct plan *p, void *arg)
+{
+    struct job *j = arg;
+    struct user *users = (struct user *)j->users.data;
+    size_t n = j->users.size / sizeof(*users);
+    Mq__Undelete order;
+    Mq__HomeSet body = MQ__HOME_SET__INIT;
+    Mq__Command command = COMMAND_OF(HOME_SET, home_set, &body);
+    enum status status = OK;
+    undelete_encode(&j->order, &order);
+    body.repair = REPAIR_RESTORE;
+    body.undelete = &order;
+    body.reason = (char *)(uintptr_t)j->c->arguments.options.reason;
+    for (size_t i = 0; status == OK && i < n; i++) {
+        body.user = users[i].name;
+        body.store = users[i].home;
+        body.generation = users[i].generation;
+        ctl_doing(j->c, "user %.100s, after %zu others", body.user, i);
+        status = ctl_submit(j->c, body.user, 0, &command);
+        status = status != OK ? status : mailbox_touch(j->c, body.user, "");
+    }
+    screen_summary(p->s, "STARTED  the feeds bring the deleted mail of %s back",
+                   COUNT(n, "user", "users"));
+    screen_note(p->s, "to see what is left: clusterctl copy status");
+    return status;
+}
+
+enum status run_undelete(struct ctl *c)
+{
+    const struct options *o = &c->arguments.options;
+    uint64_t now_ms = clock_wall_ms(&clock_system);
+    struct job j = {
+        .c = c,
+        .order = {.folder = o->folder != NULL ? undelete_folder(o->folder) : 0, .moved = o->moved}};
+    if (o->since == NULL || !moment_parse(o->since, now_ms, &j.order.since_ms) ||
+        j.order.since_ms == 0 || j.order.since_ms > now_ms) {
+        return ctl_refuse(c, STATUS_INVALID,
+                          "say when the deletions began: --since 2h, or --since 2026-11-24T14:00Z");
+    }
+    enum status status = plan_run(c, &(struct plan_ops){"undelete", make, apply}, &j);
+    buffer_deinit(&j.users);
+    buffer_deinit(&j.folders);
+    buffer_deinit(&j.changes);
+    return status;
+}

@@ -1,0 +1,203 @@
+/* The decisions come first. finish() is the one place where the request ends. */
+#include "mailhost/copy/prune.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#define SEEN_WAYS 8u /* slots in which one expunge may lie */
+
+struct prune_mailbox {
+    struct dsync_mailbox box;
+    enum prune_work work;
+};
+
+/* ---- expunges that runs have named ---- */
+
+static struct deletion *seen_ways(const struct prune_seen *s, const struct deletion *d)
+{
+    return &s->slots[XXH3_64bits(d, sizeof(*d)) % (PRUNE_SEEN_MAX / SEEN_WAYS) * SEEN_WAYS];
+}
+
+static bool was_seen(const struct prune_seen *s, const struct deletion *d)
+{
+    bool found = false;
+    for (unsigned i = 0; s->slots != NULL && i < SEEN_WAYS; i++) {
+        found = found || memcmp(&seen_ways(s, d)[i], d, sizeof(*d)) == 0;
+    }
+    return found;
+}
+
+void prune_seen_add(struct prune_seen *s, const struct deletion *d)
+{
+    s->slots = s->slots != NULL ? s->slots : calloc(PRUNE_SEEN_MAX, sizeof(*s->slots));
+    if (s->slots != NULL && !was_seen(s, d)) {
+        struct deletion *ways = seen_ways(s, d);
+        memmove(ways + 1, ways, (SEEN_WAYS - 1) * sizeof(*ways));
+        ways[0] = *d;
+    }
+}
+
+void prune_seen_deinit(struct prune_seen *s)
+{
+    free(s->slots);
+}
+
+/* ---- what may go ---- */
+
+static bool is_since(uint64_t since_ms, uint64_t bound_ms)
+{
+    return since_ms != 0 && since_ms <= bound_ms;
+}
+
+enum prune_work prune_judge(struct prune_plan *p, const struct prune_seen *seen,
+                            const Mq__Mailbox *m)
+{
+    const Mq__StoreCursor *home = user_record_store(m, p->home),
+                          *copy = user_record_store(m, p->copy);
+    bool lacks = copy != NULL ? is_since(copy->missing_ms, p->bounds.gained_ms) : m->messages > 0;
+    p->waits |= home != NULL && (lacks || home->in_progress);
+    p->waits |= m->held_messages > 0 && (home != NULL || copy != NULL);
+    if (copy == NULL || m->guid.len != sizeof(struct uuid)) {
+        return PRUNE_NOTHING;
+    }
+    if (home == NULL && m->deleted_ms == 0) { /* UIDVALIDITY is a time in Dovecot */
+        struct deletion d = {0};
+        memcpy(&d.mailbox, m->guid.data, sizeof(d.mailbox));
+        return m->uidvalidity >= p->home_ms / 1000 && was_seen(seen, &d) ? PRUNE_UNREPORTED
+                                                                         : PRUNE_NOTHING;
+    }
+    if (home == NULL) {
+        return m->deleted_ms <= p->bounds.deleted_ms ? PRUNE_FOLDER : PRUNE_NOTHING;
+    }
+    return home->lead && copy->deleted + copy->sole_messages > 0 ? PRUNE_MESSAGES : PRUNE_NOTHING;
+}
+
+bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
+                 const struct uuid *mailbox, enum prune_work work, const Mq__MessageRow *m)
+{
+    if (m->expunged || work == PRUNE_UNREPORTED) {
+        return work >= PRUNE_FOLDER || (uint64_t)m->message->internal_date <= p->bounds.deleted_ms;
+    }
+    struct bytes guid = {m->message->guid.data, m->message->guid.len};
+    return was_seen(seen, &(struct deletion){*mailbox, dsync_guid128(guid), m->message->uid});
+}
+
+/* ---- the steps ---- */
+
+static struct prune_mailbox *current(const struct prune *p)
+{
+    return (struct prune_mailbox *)p->mailboxes.data + p->at;
+}
+
+static void finish(struct prune *p)
+{
+    buffer_deinit(&p->mailboxes);
+    p->step = PRUNE_IDLE;
+    p->end = p->plan.waits && p->end != MAIL_END_NOT_KEPT ? MAIL_END_WAITS : p->end;
+    p->done(p);
+}
+
+static bool on_messages(struct user_record *r, const Mq__QueryResult *result)
+{
+    struct prune *p = r->arg;
+    const struct prune_mailbox *m = current(p);
+    for (size_t i = 0; i < result->n_messages; i++) {
+        const Mq__MessageRow *row = result->messages[i];
+        if (prune_takes(&p->plan, p->seen, &m->box.guid, m->work, row) &&
+            !uid_set_add(&p->uids, row->message->uid)) {
+            return false; /* the next request finds the rest */
+        }
+    }
+    return true;
+}
+
+static void list_next(struct prune *p);
+
+static void on_listed(struct user_record *r, enum status status)
+{
+    struct prune *p = r->arg;
+    const struct prune_mailbox *m = current(p);
+    p->plan.waits = status != OK || p->canceled;
+    p->step = PRUNE_MOVES;
+    bool whole = m->work >= PRUNE_FOLDER;
+    if (!p->plan.waits && (p->uids.n > 0 || whole)) {
+        p->plan.waits = dsync_start(p->dsync, whole ? DSYNC_PRUNE_FOLDER : DSYNC_PRUNE, r->user,
+                                    &m->box, p->uids.text) != OK;
+        if (!p->plan.waits) {
+            return;
+        }
+    }
+    p->at++;
+    list_next(p);
+}
+
+/* A mailbox that fails stops no other. After a folder another run ends its subscription. */
+void prune_moved(struct prune *p)
+{
+    if (p->dsync->end != DSYNC_OK) {
+        p->end = MAIL_END_NOT_KEPT;
+        snprintf(p->why, sizeof(p->why), "%s", p->dsync->why);
+    } else if (current(p)->work >= PRUNE_FOLDER && p->end == MAIL_END_DONE) {
+        p->end = MAIL_END_AGAIN;
+    }
+    p->at++;
+    list_next(p);
+}
+
+static void list_next(struct prune *p)
+{
+    p->plan.waits |= p->canceled;
+    if (p->plan.waits || p->at == p->mailboxes.size / sizeof(struct prune_mailbox)) {
+        finish(p);
+        return;
+    }
+    p->step = PRUNE_LISTS;
+    memset(&p->uids, 0, sizeof(p->uids));
+    p->record.mailbox = &current(p)->box.guid;
+    p->record.surplus = current(p)->work != PRUNE_UNREPORTED ? p->plan.copy : NULL;
+    p->record.page = on_messages;
+    p->record.done = on_listed;
+    user_record_ask(&p->record);
+}
+
+static bool on_mailboxes(struct user_record *r, const Mq__QueryResult *result)
+{
+    struct prune *p = r->arg;
+    const Mq__Home *home = result->home;
+    p->plan.waits |= home == NULL || strcmp(home->store, p->plan.home) != 0 ||
+                     home->next[0] != '\0' || home->repair != REPAIR_NONE;
+    p->plan.home_ms = home != NULL && home->generation > 1 ? home->since_ms : 0;
+    for (size_t i = 0; i < result->n_mailboxes; i++) {
+        const Mq__Mailbox *m = result->mailboxes[i];
+        struct prune_mailbox x = {.work = prune_judge(&p->plan, p->seen, m)};
+        if (x.work != PRUNE_NOTHING) {
+            memcpy(&x.box.guid, m->guid.data, sizeof(x.box.guid));
+            snprintf(x.box.name, sizeof(x.box.name), "%s", m->name);
+            (void)buffer_append(&p->mailboxes, &x, sizeof(x));
+        }
+    }
+    return !p->plan.waits;
+}
+
+static void on_read(struct user_record *r, enum status status)
+{
+    struct prune *p = r->arg;
+    p->plan.waits |= status != OK;
+    list_next(p);
+}
+
+void prune_start(struct prune *p, const char *user, const struct prune_plan *plan)
+{
+    p->step = PRUNE_READS;
+    p->plan = *plan;
+    p->canceled = false;
+    p->end = MAIL_END_DONE;
+    p->why[0] = '\0';
+    p->at = 0;
+    buffer_init(&p->mailboxes, PRUNE_MAILBOXES_MAX * sizeof(struct prune_mailbox));
+    p->record = (struct user_record){
+        .uplink = p->uplink, .user = user, .page = on_mailboxes, .done = on_read, .arg = p};
+    user_record_ask(&p->record);
+}

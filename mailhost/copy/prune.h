@@ -1,0 +1,87 @@
+/* Lets the copy of one user follow the deletions of its home. A request of the gate (gate.h).
+ *
+ *   RECORD    reads the user's mailboxes, and decides whether anything may go (prune_judge)
+ *   MESSAGES  reads which messages of one mailbox the home has deleted, and this store still has
+ *   MOVES     Dovecot moves them to the kept mail (mailhost/helper/kept.h). Then the next mailbox
+ *
+ * The record is the only judge, so nothing goes without a quorum. Nothing goes either while
+ * deletions of the user are held.
+ *
+ * Gains go before losses. To move a message is to gain it in one folder and to lose it in another.
+ * So the copy first must have reported all that the home had gained by the time of the deletion. A
+ * fire then leaves a moved message in both folders, and never in none.
+ *
+ * A message may be copied, and then be deleted before the home has reported it. The record takes it
+ * for mail that only the copy has. It goes if a run has named it as expunged, by UID and GUID. The same holds for a
+ * folder that is younger than the home. */
+#ifndef MQ_MAILHOST_COPY_PRUNE_H
+#define MQ_MAILHOST_COPY_PRUNE_H
+
+#include "mailhost/cluster/user_record.h"
+#include "mailhost/copy/deletion_filter.h"
+#include "mailhost/dovecot/dsync.h"
+#include "mailhost/base/uid_set.h"
+
+#define PRUNE_MAILBOXES_MAX 1000u  /* at a time; the next request finds the others */
+#define PRUNE_SEEN_MAX      65536u /* expunges that runs have named; a new one may replace another */
+
+struct prune_bounds {    /* replicated times; zero: nothing is to be pruned */
+    uint64_t deleted_ms; /* deletions that the record had by then go */
+    uint64_t gained_ms;  /* by then the record had all that the home had gained before them */
+};
+
+/* What prune_judge() has found so far. */
+struct prune_plan {
+    const char *home, *copy; /* stores; borrowed. All else but the bounds is zero at first */
+    struct prune_bounds bounds;
+    uint64_t home_ms; /* when it replaced another home; 0: it is the first */
+    bool waits;       /* nothing may go now */
+};
+
+enum prune_work {
+    PRUNE_NOTHING,
+    PRUNE_MESSAGES,
+    PRUNE_FOLDER,    /* and its messages */
+    PRUNE_UNREPORTED /* a folder that the home never reported, with all that the record has of it */
+};
+enum prune_step { PRUNE_IDLE, PRUNE_READS, PRUNE_LISTS, PRUNE_MOVES };
+
+struct prune_seen { /* zeroed at first */
+    struct deletion *slots;
+};
+
+struct prune {
+    /* Set by the owner before; borrowed. */
+    struct uplink *uplink;
+    struct dsync *dsync; /* the owner passes its ended() on to prune_moved() */
+    const struct prune_seen *seen;
+    void (*done)(struct prune *p);
+    bool canceled; /* the owner may set it: done() comes after the step that is under way */
+    /* For done(). */
+    enum mail_end end; /* DONE, AGAIN, WAITS or NOT_KEPT */
+    char why[DSYNC_WHY_MAX];
+
+    enum prune_step step;
+    struct prune_plan plan;
+    struct user_record record;
+    struct buffer mailboxes; /* that have work */
+    size_t at;
+    struct uid_set uids;
+};
+
+/* Takes in one mailbox of the user. Pure. */
+enum prune_work prune_judge(struct prune_plan *p, const struct prune_seen *seen,
+                            const Mq__Mailbox *m);
+/* May this message of QueryMessages.surplus go? Pure. */
+bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
+                 const struct uuid *mailbox, enum prune_work work, const Mq__MessageRow *m);
+
+/* user: borrowed until done(), which may come before this returns. */
+void prune_start(struct prune *p, const char *user, const struct prune_plan *plan);
+void prune_moved(struct prune *p);
+
+/* Without memory it is forgotten. */
+void prune_seen_add(struct prune_seen *s, const struct deletion *d);
+void prune_seen_deinit(struct prune_seen *s);
+
+#endif

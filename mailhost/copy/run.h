@@ -1,0 +1,28 @@
+/* One run of one user: what the schedule (schedule.h) asks for, and what the sender (sender.h)
+ * answers. */
+#ifndef MQ_MAILHOST_COPY_RUN_H
+#define MQ_MAILHOST_COPY_RUN_H
+
+#include "mailhost/copy/prune.h"
+#include "mailhost/copy/relay.h"
+#include "mailhost/copy/repair.h"
+
+struct run {
+    const char *user;           /* borrowed, as the state */
+    const struct buffer *state; /* of the last run; may be empty */
+    bool is_long;               /* it counts against the lanes for long runs */
+    bool probes;                /* a folder with the GUID `probe` is made first */
+    struct uuid probe;
+    struct prune_bounds prune;
+    struct repair_progress repair;
+    uint64_t started_ms;
+    /* The answer: */
+    bool began;                     /* the gate has agreed, so the copy may have changed */
+    struct repair_progress reached; /* REPAIR_NONE: the gate did not take part in it */
+    enum mail_way way;
+    struct dsync_mailbox mailbox; /* of a run to the home */
+    enum mail_end end;
+    char why[RELAY_TEXT_MAX + 1];
+};
+
+#endif

@@ -1,0 +1,516 @@
+#include "mailhost/copy/schedule.h"
+
+#include <string.h>
+
+#include "base/backoff.h"
+#include "mailhost/dovecot/dsync_state.h"
+
+#define PRUNE_MS 300u /* from a loss to its check; a client often deletes more meanwhile */
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t patience_ms(unsigned tries)
+{
+    return backoff_ms(SCHEDULE_PATIENCE_MIN_MS, tries, SCHEDULE_PATIENCE_MAX_MS);
+}
+
+void schedule_init(struct schedule *s)
+{
+    *s = (struct schedule){0};
+    for (int i = 0; i < COPY_QUEUES; i++) {
+        list_init(&s->waiting[i]);
+    }
+    list_init(&s->resting);
+    list_init(&s->in_turn);
+    list_init(&s->timed);
+}
+
+/* ---- who waits for a run ---- */
+
+static enum copy_queue queue_of(const struct copy_user *u)
+{
+    if (u->dsync.size > 0 && !u->slow && u->repair.kind == REPAIR_NONE) {
+        return u->why != COPY_CHANGED ? COPY_SHORT_FLAGS
+               : u->important         ? COPY_SHORT_FIRST
+                                      : COPY_SHORT;
+    }
+    return u->important ? COPY_LONG_FIRST : u->why != COPY_UNKNOWN ? COPY_LONG : COPY_UNSURE;
+}
+
+static void wait_until(struct schedule *s, struct copy_user *u, uint64_t at_ms, uint64_t now_ms)
+{
+    list_remove(&u->queue);
+    u->state = COPY_WAITS;
+    u->due_ms = at_ms;
+    list_push_back(at_ms > now_ms ? &s->resting : &s->waiting[queue_of(u)], &u->queue);
+}
+
+/* The user gets a run at this time at the latest, or when its rest ends. */
+static void want_run(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t at_ms,
+                     uint64_t now_ms)
+{
+    bool waits = u->state == COPY_WAITS, known = waits || u->again, urgent = !known || why < u->why;
+    u->why = urgent ? why : u->why;
+    if (!list_linked(&u->checks)) {
+        list_push_back(&s->in_turn, &u->checks);
+    }
+    if (u->state == COPY_RUNS) {
+        u->again = true;
+        return;
+    }
+    at_ms = at_ms > u->rest_until_ms ? at_ms : u->rest_until_ms;
+    if (!waits || urgent || (at_ms < u->due_ms && u->due_ms > now_ms)) {
+        wait_until(s, u, waits ? least(at_ms, u->due_ms) : at_ms, now_ms);
+    }
+}
+
+void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms)
+{
+    u->since_ms = u->since_ms != 0 ? u->since_ms : now_ms;
+    u->repeats = 0;
+    if (why == COPY_CHANGED && u->failures > 0) {
+        u->rest_until_ms = least(u->rest_until_ms, u->ended_ms + SCHEDULE_PATIENCE_MAIL_MS);
+    }
+    want_run(s, u, why, now_ms + (why == COPY_FLAGS ? SCHEDULE_FLAGS_MS : 0), now_ms);
+}
+
+/* The user's rest or patience ends. */
+static void wake(struct schedule *s, struct copy_user *u, uint64_t now_ms)
+{
+    u->rest_until_ms = 0;
+    schedule_mark(s, u, COPY_CHANGED, now_ms);
+}
+
+static bool has_seen(const struct copy_user *u, uint64_t digest)
+{
+    return dsync_state_digest((struct bytes){u->dsync.data, u->dsync.size}) == digest;
+}
+
+void schedule_reported(struct schedule *s, struct copy_user *u, enum copy_reason why,
+                       uint64_t digest, uint64_t now_ms)
+{
+    if (u->state == COPY_RUNS && digest != 0) {
+        u->digest = digest;
+    } else if (digest == 0 || !has_seen(u, digest)) {
+        schedule_mark(s, u, why, now_ms);
+    }
+}
+
+void schedule_forget_state(struct schedule *s, struct copy_user *u)
+{
+    s->states_bytes -= u->dsync.size;
+    buffer_deinit(&u->dsync);
+}
+
+void schedule_forget(struct schedule *s, struct copy_user *u)
+{
+    list_remove(&u->queue);
+    list_remove(&u->checks);
+    schedule_forget_state(s, u);
+    *u = (struct copy_user){.name = u->name,
+                            .important = u->important,
+                            .state = u->state == COPY_RUNS ? COPY_RUNS : COPY_IDLE};
+}
+
+/* ---- the next run ---- */
+
+void schedule_tick(struct schedule *s, uint64_t now_ms)
+{
+    list_each_safe(n, &s->resting)
+    {
+        struct copy_user *u = container_of(n, struct copy_user, queue);
+        if (u->due_ms <= now_ms) {
+            wait_until(s, u, u->due_ms, now_ms);
+        }
+    }
+}
+
+static enum copy_queue first_waiting(const struct schedule *s, enum copy_queue from)
+{
+    while (from < COPY_QUEUES && list_empty(&s->waiting[from])) {
+        from++;
+    }
+    return from;
+}
+
+/* COPY_QUEUES: no run may begin now. Until the stores are known to be apart, one runs at a time. */
+static enum copy_queue next_queue(const struct schedule *s, unsigned runs_max)
+{
+    enum copy_queue any = first_waiting(s, 0), slow = first_waiting(s, COPY_LONG_FIRST);
+    runs_max = s->apart || runs_max == 0 ? runs_max : 1;
+    if (s->runs >= runs_max) {
+        return COPY_QUEUES;
+    }
+    if (s->long_runs == 0 && slow < COPY_QUEUES &&
+        (runs_max > 1 || any == slow || s->runs_total % 2)) {
+        return slow;
+    }
+    return any < COPY_LONG_FIRST || s->long_runs + 1 < runs_max ? any : COPY_QUEUES;
+}
+
+static bool undeletes_here(const struct copy_user *u)
+{
+    return u->repair.undelete.since_ms != 0 && u->undeleted_ms != u->repair.ordered_ms;
+}
+
+bool schedule_has_run(const struct schedule *s, unsigned runs_max)
+{
+    return next_queue(s, runs_max) < COPY_QUEUES;
+}
+
+struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint64_t now_ms,
+                                    struct run *out_run)
+{
+    enum copy_queue from = next_queue(s, runs_max);
+    struct copy_user *u = container_of(list_pop(&s->waiting[from]), struct copy_user, queue);
+    bool repairs = u->repair.kind != REPAIR_NONE;
+    *out_run = (struct run){.user = u->name,
+                            .state = &u->dsync,
+                            .is_long = from >= COPY_LONG_FIRST,
+                            .probes = !s->apart || u->storage == STORAGE_SAME ||
+                                      (repairs && u->storage != STORAGE_APART),
+                            .started_ms = now_ms};
+    if (!undeletes_here(u) && (u->verify_ms == 0 || u->repair.step != REPAIR_TIDY)) {
+        out_run->repair = u->repair;
+    }
+    if (u->deletions == DELETIONS_DUE && now_ms >= u->prune_ms && !repairs) {
+        out_run->prune = u->bounds;
+    }
+    u->state = COPY_RUNS;
+    u->again = false;
+    u->digest = 0;
+    s->runs++;
+    s->long_runs += out_run->is_long;
+    return u;
+}
+
+void schedule_apart(struct schedule *s, struct copy_user *u)
+{
+    if (u->repair.kind != REPAIR_NONE) { /* a run with a probe repairs nothing */
+        u->again = true;
+        u->why = COPY_CHANGED;
+    }
+    u->storage = STORAGE_APART;
+    s->apart = true;
+}
+
+/* ---- the end of a run ---- */
+
+static void keep_state(struct schedule *s, struct copy_user *u, struct buffer *state)
+{
+    schedule_forget_state(s, u);
+    if (s->states_bytes + state->size <= SCHEDULE_STATES_BYTES_MAX) {
+        u->dsync = *state;
+        memset(state, 0, sizeof(*state));
+        s->states_bytes += u->dsync.size;
+    }
+}
+
+static struct schedule_step failed(struct schedule *s, struct copy_user *u, const struct run *r,
+                                   uint64_t now_ms)
+{
+    bool has_mail = u->again && u->why == COPY_CHANGED;
+    if (r->began) {
+        schedule_forget_state(s, u);
+    }
+    u->rest_until_ms = now_ms + least(patience_ms(u->failures++),
+                                      has_mail ? SCHEDULE_PATIENCE_MAIL_MS : UINT32_MAX);
+    u->again = false;
+    wait_until(s, u, u->rest_until_ms, now_ms);
+    return (struct schedule_step){
+        .problem = u->failures >= SCHEDULE_PROBLEM_FAILURES ? PROBLEM_BEGINS : PROBLEM_STAYS,
+        .cause = r->end};
+}
+
+/* The copy was asked to follow deletions. Only the record knows whether it has. */
+static struct schedule_step pruned(struct schedule *s, struct copy_user *u, const struct run *r,
+                                   uint64_t now_ms)
+{
+    u->prune_ms = now_ms + patience_ms(u->prunes++);
+    u->deletions = r->end == MAIL_END_WAITS ? DELETIONS_DUE : DELETIONS_NONE;
+    u->not_kept = r->end == MAIL_END_NOT_KEPT && u->prunes >= SCHEDULE_PROBLEM_FAILURES;
+    schedule_check_at(s, u, u->prune_ms);
+    return (struct schedule_step){.problem = u->not_kept ? PROBLEM_BEGINS : PROBLEM_STAYS,
+                                  .cause = r->end};
+}
+
+static struct schedule_step copied(struct schedule *s, struct copy_user *u, const struct run *r,
+                                   uint64_t took_ms, uint64_t now_ms)
+{
+    uint64_t rest_ms =
+        took_ms > SCHEDULE_SHORT_MS ? (took_ms - SCHEDULE_SHORT_MS) * SCHEDULE_REST : 0;
+    struct schedule_step step = {
+        .problem = u->failures >= SCHEDULE_PROBLEM_FAILURES ? PROBLEM_ENDS : PROBLEM_STAYS};
+    bool again = u->again, unseen = u->digest != 0 && !has_seen(u, u->digest);
+    bool first =
+        u->copied_ms == 0; /* the copy may have deletions to follow from before our start */
+    unsigned repeats = u->repeats;
+    u->rest_until_ms = now_ms + least(rest_ms, SCHEDULE_REST_MAX_MS);
+    u->failures = 0;
+    u->since_ms = 0;
+    u->copied_ms = now_ms;
+    u->again = false;
+    schedule_check_at(s, u, now_ms + (first ? SCHEDULE_REPORT_MS : SCHEDULE_SETTLE_MS));
+    if (again || unseen) {
+        schedule_mark(s, u, unseen ? COPY_CHANGED : u->why, now_ms);
+    } else if (r->end == MAIL_END_AGAIN && repeats < SCHEDULE_REPEATS_MAX) {
+        schedule_mark(s, u, COPY_CHANGED, now_ms);
+        u->repeats = repeats + 1;
+    }
+    if (r->prune.deleted_ms != 0 && u->deletions == DELETIONS_DUE) {
+        struct schedule_step more = pruned(s, u, r, now_ms);
+        step = more.problem != PROBLEM_STAYS ? more : step;
+    }
+    return step;
+}
+
+static struct schedule_step repaired(struct schedule *s, struct copy_user *u, const struct run *r,
+                                     uint64_t now_ms)
+{
+    bool same_order =
+        u->repair.kind == r->repair.kind && u->repair.ordered_ms == r->repair.ordered_ms;
+    schedule_forget_state(s, u);
+    if (same_order && r->repair.step == REPAIR_TIDY && r->way == MAIL_TO_COPY) {
+        u->comparisons = u->prunes = 0;
+        (void)copied(s, u, r, 0, now_ms);
+        return (struct schedule_step){.confirm = true, .problem = PROBLEM_ENDS};
+    }
+    if (same_order) {
+        u->repair.step = r->reached.step;
+        u->repair.after = r->reached.after;
+        u->repair.after_uid = r->reached.after_uid;
+    }
+    u->failures = 0;
+    u->again = false;
+    if (r->way == MAIL_TO_COPY) {
+        u->verify_ms = now_ms;
+    } else {
+        u->rest_until_ms =
+            now_ms + (r->way == MAIL_LOST || r->way == MAIL_KEPT ? 0 : SCHEDULE_REPORT_MS);
+        wait_until(s, u, u->rest_until_ms, now_ms);
+    }
+    return (struct schedule_step){.look = true};
+}
+
+struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, const struct run *r,
+                                    struct buffer *state, uint64_t now_ms)
+{
+    s->runs--;
+    s->long_runs -= r->is_long;
+    s->runs_total++;
+    u->state = COPY_IDLE;
+    u->ended_ms = now_ms;
+    if (r->end == MAIL_END_NOT_HOME || !list_linked(&u->checks)) {
+        schedule_forget(s, u); /* its home copies it */
+        return (struct schedule_step){.problem = PROBLEM_ENDS};
+    }
+    u->storage = r->end == MAIL_END_SAME_STORAGE ? STORAGE_SAME : u->storage;
+    if (r->end >= MAIL_END_FAILED) {
+        return failed(s, u, r, now_ms);
+    }
+    if (r->reached.kind != REPAIR_NONE) {
+        return repaired(s, u, r, now_ms);
+    }
+    uint64_t took_ms = now_ms - r->started_ms;
+    u->slow = u->dsync.size > 0 && r->prune.deleted_ms == 0 && took_ms > SCHEDULE_SLOW_MS;
+    keep_state(s, u, state);
+    return copied(s, u, r, r->prune.deleted_ms != 0 ? 0 : took_ms, now_ms);
+}
+
+struct schedule_step schedule_undeleted(struct schedule *s, struct copy_user *u,
+                                        uint64_t ordered_ms, bool done, uint64_t now_ms)
+{
+    if (!done) {
+        return (struct schedule_step){.problem = PROBLEM_BEGINS, .cause = MAIL_END_FAILED};
+    }
+    u->undeleted_ms = ordered_ms;
+    wake(s, u, now_ms);
+    return (struct schedule_step){.look = true};
+}
+
+/* ---- visits ---- */
+
+struct schedule_step schedule_looked(struct schedule *s, struct copy_user *u, uint64_t clean_ms,
+                                     bool lost, uint64_t now_ms)
+{
+    if (u->verify_ms != 0 && clean_ms >= u->verify_ms) {
+        u->verify_ms = 0;
+        wake(s, u, now_ms);
+    }
+    if (lost) {
+        u->prunes = u->not_kept ? u->prunes : 0;
+        u->prune_ms = u->deletions == DELETIONS_LOOKS ? now_ms : least(u->prune_ms, now_ms);
+        schedule_check_at(s, u, now_ms + PRUNE_MS);
+    } else if (u->deletions == DELETIONS_LOOKS && clean_ms >= u->prune_ms) {
+        u->deletions = DELETIONS_LOOKED;
+        u->prune_ms = now_ms;
+        schedule_check_at(s, u, now_ms);
+    }
+    return (struct schedule_step){.look = u->verify_ms != 0 || u->deletions == DELETIONS_LOOKS};
+}
+
+/* ---- checks ---- */
+
+void schedule_check_at(struct schedule *s, struct copy_user *u, uint64_t at_ms)
+{
+    if (u->check_ms != 0 && u->check_ms <= at_ms) {
+        return;
+    }
+    list_remove(&u->checks);
+    u->check_ms = at_ms;
+    /* Most times lie SCHEDULE_SETTLE_MS ahead, and so at the end. The others lie near the front. */
+    struct list *before = s->timed.next;
+    if (!list_empty(&s->timed) &&
+        container_of(s->timed.prev, struct copy_user, checks)->check_ms <= at_ms) {
+        before = &s->timed;
+    }
+    while (before != &s->timed &&
+           container_of(before, struct copy_user, checks)->check_ms <= at_ms) {
+        before = before->next;
+    }
+    list_push_back(before, &u->checks);
+}
+
+struct copy_user *schedule_next_check(struct schedule *s, uint64_t now_ms)
+{
+    bool due = !list_empty(&s->timed) &&
+               container_of(s->timed.next, struct copy_user, checks)->check_ms <= now_ms;
+    struct list *n = due                       ? list_pop(&s->timed)
+                     : now_ms >= s->in_turn_ms ? list_pop(&s->in_turn)
+                                               : NULL;
+    if (n == NULL) {
+        return NULL;
+    }
+    struct copy_user *u = container_of(n, struct copy_user, checks);
+    s->in_turn_ms = due ? s->in_turn_ms : now_ms + SCHEDULE_CHECK_MS;
+    u->check_ms = 0;
+    list_push_back(&s->in_turn, n);
+    return u;
+}
+
+static bool is_old(uint64_t since_ms, const Mq__QueryResult *page)
+{
+    return since_ms != 0 && since_ms + SCHEDULE_SETTLE_MS <= page->applied_ms;
+}
+
+static void take_mailbox(struct copy_facts *f, const Mq__Mailbox *m, const Mq__QueryResult *page)
+{
+    const Mq__StoreCursor *home = user_record_store(m, f->home),
+                          *copy = user_record_store(m, f->copy);
+    f->held |= m->held_messages > 0 && (home != NULL || copy != NULL);
+    if (home != NULL && home->sole_messages > 0) {
+        f->lacks |= is_old(copy != NULL ? copy->missing_ms : home->reported_ms, page);
+    }
+    if (copy == NULL) {
+        return;
+    }
+    f->surplus |= copy->deleted > 0 || m->deleted_ms != 0;
+    f->strays |= copy->sole_messages > 0 || (home == NULL && strcmp(m->name, "INBOX") != 0);
+    f->diverged |=
+        copy->diverged > 0 || (copy->sole_messages > 0 &&
+                               is_old(home != NULL ? home->missing_ms : copy->reported_ms, page));
+}
+
+void schedule_take_page(struct copy_facts *f, const Mq__QueryResult *page)
+{
+    f->record_ms = f->record_ms != 0 ? f->record_ms : page->applied_ms;
+    f->elsewhere |= page->home != NULL && strcmp(page->home->store, f->home) != 0;
+    (void)repair_follow(&f->ordered, page->home);
+    for (size_t i = 0; i < page->n_mailboxes; i++) {
+        take_mailbox(f, page->mailboxes[i], page);
+    }
+}
+
+/* Returns whether the user needs a visit. */
+static bool follow_deletions(struct schedule *s, struct copy_user *u, const struct copy_facts *f,
+                             uint64_t now_ms)
+{
+    if (f->held || u->repair.kind != REPAIR_NONE || !(f->surplus || f->strays)) {
+        u->deletions = DELETIONS_NONE;
+        u->prunes = 0;
+        u->prune_ms = 0;
+        u->not_kept = false;
+        return false;
+    }
+    if (f->began_ms < u->prune_ms) {
+        schedule_check_at(s, u, u->prune_ms);
+        return false;
+    }
+    switch (u->deletions) {
+        case DELETIONS_NONE:
+            u->deletions = DELETIONS_LOOKS;
+            u->bounds.deleted_ms = f->record_ms;
+            u->prune_ms = now_ms;
+            return true;
+        case DELETIONS_LOOKS:
+            return false;
+        case DELETIONS_LOOKED:
+            u->deletions = DELETIONS_DUE;
+            u->bounds.gained_ms = f->record_ms;
+            break;
+        case DELETIONS_DUE:
+            break;
+    }
+    want_run(s, u, COPY_FLAGS, now_ms, now_ms);
+    return false;
+}
+
+/* Returns whether a run that compared everything has not helped. */
+static bool fill_copy(struct schedule *s, struct copy_user *u, const struct copy_facts *f,
+                      uint64_t now_ms)
+{
+    if (!f->lacks || u->copied_ms == 0) {
+        u->comparisons = 0;
+        u->compared_ms = 0;
+        return false;
+    }
+    u->compared_ms = u->compared_ms != 0 ? u->compared_ms : u->copied_ms; /* it may report now */
+    unsigned vain = u->comparisons > 0 ? u->comparisons - 1 : 0;
+    if (u->state == COPY_IDLE && u->copied_ms >= u->compared_ms &&
+        now_ms >= u->compared_ms + backoff_ms(SCHEDULE_SETTLE_MS, vain, SCHEDULE_PATIENCE_MAX_MS)) {
+        u->comparisons++;
+        u->compared_ms = now_ms;
+        schedule_forget_state(s, u);
+        schedule_mark(s, u, COPY_UNKNOWN, now_ms);
+    }
+    return u->comparisons > 1;
+}
+
+struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
+                                      const struct copy_facts *f, uint64_t now_ms)
+{
+    if (f == NULL) {
+        schedule_check_at(s, u, now_ms + SCHEDULE_HELD_MS);
+        return (struct schedule_step){0};
+    }
+    if (f->elsewhere) {
+        schedule_forget(s, u);
+        return (struct schedule_step){.problem = PROBLEM_ENDS};
+    }
+    bool unconfirmed = u->repair.kind != REPAIR_NONE && u->state == COPY_IDLE &&
+                       u->verify_ms == 0 && now_ms >= u->ended_ms + SCHEDULE_SETTLE_MS;
+    if (repair_adopt(&u->repair, &f->ordered) || unconfirmed) {
+        schedule_forget_state(s, u);
+        wake(s, u, now_ms);
+    }
+    struct schedule_step step = {.look = follow_deletions(s, u, f, now_ms),
+                                 .undelete = undeletes_here(u)};
+    bool lacks = u->repair.kind == REPAIR_NONE && fill_copy(s, u, f, now_ms);
+    if (f->held || step.undelete || f->lacks || f->strays ||
+        now_ms < u->copied_ms + SCHEDULE_SETTLE_MS) {
+        uint64_t settled_ms = u->copied_ms + SCHEDULE_SETTLE_MS;
+        schedule_check_at(s, u,
+                          f->held || step.undelete ? now_ms + SCHEDULE_HELD_MS
+                          : settled_ms > now_ms    ? settled_ms
+                                                   : now_ms + SCHEDULE_SETTLE_MS);
+    }
+    if (u->failures < SCHEDULE_PROBLEM_FAILURES && !u->not_kept && !step.undelete) {
+        bool diverged = f->diverged && !f->held;
+        step.problem = lacks || diverged ? PROBLEM_BEGINS : PROBLEM_ENDS;
+        step.cause = diverged ? MAIL_END_DIVERGED : MAIL_END_DONE;
+    }
+    return step;
+}

@@ -1,0 +1,182 @@
+/* Decides whose mail the copier (copier.h) copies next, and what follows from each event. Pure: the
+ * caller passes the time, and carries out the `struct schedule_step` that it gets back.
+ *
+ *   schedule_mark -> the user waits -> schedule_next_run -> schedule_ended
+ *
+ * A run brings everything that the copy lacks. So changes during a run lead to one more run, and no
+ * change is ever queued by itself. New mail goes at once. Other changes wait SCHEDULE_FLAGS_MS, and
+ * share a run. Each user has one run at a time, and rests after a long one for about SCHEDULE_REST
+ * times as long as it took: a mailbox with 100,000 messages delays nobody.
+ *
+ * A run uses the state that the last one returned, and needs only a few round trips then. A run that
+ * fails half way spoils the state, and the next one compares everything. A user who fails waits
+ * longer each time, but new mail shortens that.
+ *
+ * When the feed starts it does not know what the copy lacks. So each user gets one run. Such long
+ * runs always have one lane, and never all, so new mail does not wait for a first copy. Important
+ * users go first; otherwise the oldest change does.
+ *
+ * The exit code of a run proves nothing. So a *check* reads the user's record some time after each
+ * run, and all users have one in turn. Mail that the copy still lacks gets a run that compares
+ * everything. If that does not help, the user is named in `status`.
+ *
+ * No run deletes anything. A check finds what the home has deleted, and these steps follow:
+ *
+ *   LOOKS    A visit begins, and finds that the user has lost nothing more. So the record has all
+ *            that the user had gained before these deletions
+ *   LOOKED   A second check notes the time of the record
+ *   DUE      The next run asks the copy to follow (prune.h). The copy may have to wait. Then a later
+ *            run asks again */
+#ifndef MQ_MAILHOST_COPY_SCHEDULE_H
+#define MQ_MAILHOST_COPY_SCHEDULE_H
+
+#include "base/list.h"
+#include "mailhost/copy/run.h"
+
+#define SCHEDULE_FLAGS_MS         1000u
+#define SCHEDULE_REST             5u
+#define SCHEDULE_SHORT_MS         250u /* so much of a run needs no rest */
+#define SCHEDULE_SLOW_MS          2000u
+#define SCHEDULE_REST_MAX_MS      10000u
+#define SCHEDULE_PATIENCE_MIN_MS  1000u
+#define SCHEDULE_PATIENCE_MAIL_MS 5000u /* at most, after a failure, when new mail has come */
+#define SCHEDULE_PATIENCE_MAX_MS  300000u
+#define SCHEDULE_REPORT_MS        1500u  /* for the record to catch up with a run, at first */
+#define SCHEDULE_SETTLE_MS        30000u /* the same, before we believe that it will not */
+#define SCHEDULE_CHECK_MS         200u   /* from one check in turn to the next */
+#define SCHEDULE_HELD_MS          3000u  /* between the checks of a user with held deletions */
+#define SCHEDULE_STATES_BYTES_MAX (32u * 1024u * 1024u) /* of all users; one without compares all */
+#define SCHEDULE_REPEATS_MAX      4u /* in a row: the copy may be unable to take a folder's name */
+#define SCHEDULE_PROBLEM_FAILURES 3u /* of one user in a row: one may be a server that restarts */
+
+enum copy_storage { STORAGE_UNKNOWN, STORAGE_APART, STORAGE_SAME }; /* of home and copy */
+enum copy_state { COPY_IDLE, COPY_WAITS, COPY_RUNS };
+enum copy_deletions { DELETIONS_NONE, DELETIONS_LOOKS, DELETIONS_LOOKED, DELETIONS_DUE };
+/* In the order of their turns. A LONG run has no state, and may be a first copy. */
+enum copy_queue {
+    COPY_SHORT_FIRST,
+    COPY_SHORT,
+    COPY_SHORT_FLAGS,
+    COPY_LONG_FIRST,
+    COPY_LONG,
+    COPY_UNSURE,
+    COPY_QUEUES
+};
+enum copy_reason { /* the most urgent first */
+                   COPY_CHANGED,
+                   COPY_FLAGS,  /* or anything else that brings no mail */
+                   COPY_UNKNOWN /* not compared since the start */
+};
+
+struct copy_user {    /* part of the feed's row of a user; zeroed at first */
+    const char *name; /* borrowed */
+    bool important;   /* set by the owner */
+    /* Runs: */
+    enum copy_state state;
+    enum copy_reason why; /* while it runs: that of the next run, if `again` */
+    bool again;           /* changed during its run */
+    bool slow;            /* its last run took long */
+    uint64_t digest;      /* of the last schedule_reported() during its run; 0: none */
+    unsigned failures;
+    unsigned repeats; /* runs since the last change, which only the gate has asked for */
+    struct list queue;
+    uint64_t since_ms;      /* of the oldest change that is not copied; 0: there is none */
+    uint64_t ended_ms;      /* of the last run */
+    uint64_t rest_until_ms; /* after that run */
+    uint64_t due_ms;        /* of the next one */
+    uint64_t copied_ms;     /* the end of the last good run; 0: none yet */
+    struct buffer dsync;    /* the state of the last run */
+    enum copy_storage storage;
+    /* Checks: */
+    struct list checks;
+    uint64_t check_ms;    /* of the next one; 0: in turn */
+    unsigned comparisons; /* runs in a row after which the copy still lacked mail */
+    uint64_t compared_ms; /* when the last of them was ordered, or the run before them ended */
+    /* Deletions: */
+    enum copy_deletions deletions;
+    struct prune_bounds bounds;
+    unsigned prunes;   /* tries since the copy last had nothing to delete */
+    uint64_t prune_ms; /* of the next step: a visit, a check or a run counts from this time on */
+    bool not_kept;     /* the last try ended with MAIL_END_NOT_KEPT */
+    /* Repairs: */
+    struct repair_progress repair;
+    uint64_t undeleted_ms; /* ordered_ms of the last undelete whose part in this store is done */
+    uint64_t verify_ms;    /* its last step waits for a visit from this time on; 0: it does not */
+};
+
+struct schedule {
+    struct list waiting[COPY_QUEUES], resting; /* resting: until due_ms */
+    struct list in_turn, timed;                /* all users, for their checks */
+    uint64_t in_turn_ms;                       /* of the next check in turn */
+    unsigned runs, long_runs;                  /* under way */
+    uint64_t runs_total, states_bytes;
+    bool apart; /* the two stores are not one storage */
+};
+
+/* What a check has found in the record. */
+struct copy_facts {
+    const char *home, *copy;        /* stores; borrowed. All else is zero at first */
+    uint64_t began_ms;              /* by our clock */
+    uint64_t record_ms;             /* replicated time of the first page */
+    bool elsewhere;                 /* the user has another home */
+    bool held;                      /* deletions wait for an administrator */
+    bool lacks;                     /* the copy has lacked mail for SCHEDULE_SETTLE_MS */
+    bool surplus;                   /* it has mail that the home has deleted */
+    bool strays, diverged;          /* it has mail that the home never had; for so long */
+    struct repair_progress ordered; /* by an administrator */
+};
+
+enum schedule_problem { PROBLEM_STAYS, PROBLEM_ENDS, PROBLEM_BEGINS };
+
+struct schedule_step { /* what the caller has to do */
+    bool look;         /* visit the user, and then call schedule_looked() */
+    bool undelete;     /* bring back what this store has kept, and call schedule_undeleted() */
+    bool confirm;      /* tell the record that the repair is done */
+    enum schedule_problem problem;
+    enum mail_end cause; /* of a problem that begins. DONE: the record says what no run did */
+};
+
+void schedule_init(struct schedule *s);
+
+/* ---- events ---- */
+
+void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms);
+/* The feed has reported changes. They need no run if one sees the user as this digest says
+ * (dsync_state.h); 0: there is none. */
+void schedule_reported(struct schedule *s, struct copy_user *u, enum copy_reason why,
+                       uint64_t digest, uint64_t now_ms);
+/* A visit has ended. clean_ms: the record has all that the user had then. lost: the visit has found
+ * messages gone. */
+struct schedule_step schedule_looked(struct schedule *s, struct copy_user *u, uint64_t clean_ms,
+                                     bool lost, uint64_t now_ms);
+/* The user's next check is at this time at the latest. */
+void schedule_check_at(struct schedule *s, struct copy_user *u, uint64_t at_ms);
+/* The gate has agreed to a run with a probe, so the copy does not see it. */
+void schedule_apart(struct schedule *s, struct copy_user *u);
+/* state: what the run has returned; taken if it is of use. */
+struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, const struct run *r,
+                                    struct buffer *state, uint64_t now_ms);
+/* A home may have kept mail from its time as a copy. That comes back first, and needs no partner. */
+struct schedule_step schedule_undeleted(struct schedule *s, struct copy_user *u,
+                                        uint64_t ordered_ms, bool done, uint64_t now_ms);
+void schedule_take_page(struct copy_facts *f, const Mq__QueryResult *page);
+/* f: NULL if the record has not answered. */
+struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
+                                      const struct copy_facts *f, uint64_t now_ms);
+/* The user is gone from this host, or is at home elsewhere. A run under way still ends. */
+void schedule_forget(struct schedule *s, struct copy_user *u);
+/* Its next run compares everything. */
+void schedule_forget_state(struct schedule *s, struct copy_user *u);
+
+/* ---- what comes next ---- */
+
+/* To be called often, before the next two. */
+void schedule_tick(struct schedule *s, uint64_t now_ms);
+bool schedule_has_run(const struct schedule *s, unsigned runs_max);
+/* If there is one. The caller gives the run a probe if it asks for it. */
+struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint64_t now_ms,
+                                    struct run *out_run);
+/* NULL: no check is due. */
+struct copy_user *schedule_next_check(struct schedule *s, uint64_t now_ms);
+
+#endif

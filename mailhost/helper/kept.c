@@ -1,0 +1,245 @@
+/* Root works here in directories that belong to users, so no step follows a link. */
+#include "mailhost/helper/kept.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "mailhost/helper/work_folder.h"
+
+#define DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+#define MAIL      "mail"
+
+static bool failed(struct doveadm_server *s, const char *what)
+{
+    return doveadm_server_fail(s, DSYNC_FAILED, "cannot %s in %s: %s", what,
+                               s->config->kept_directory, strerror(errno));
+}
+
+/* ---- keeping ---- */
+
+static int open_user(const struct doveadm_server *s)
+{
+    errno = EINVAL;
+    bool plain = strchr(s->user, '/') == NULL && s->user[0] != '.';
+    int top = plain ? open(s->config->kept_directory, DIRECTORY & ~O_NOFOLLOW) : -1;
+    if (top < 0) {
+        return -1;
+    }
+    bool made = mkdirat(top, s->user, 0711) == 0;
+    int fd = made || errno == EEXIST ? openat(top, s->user, DIRECTORY) : -1, why = errno;
+    if (made) {
+        fsync(top);
+    }
+    close(top);
+    errno = why;
+    return fd;
+}
+
+/* The Maildir gets its name last, so a crash leaves none that has the wrong owner. */
+static bool make_maildir(struct doveadm_server *s, int user)
+{
+    struct doveadm_account a;
+    if (faccessat(user, MAIL, F_OK, 0) == 0) {
+        return true;
+    }
+    if (!doveadm_server_account(s, &a)) {
+        return false;
+    }
+    (void)mkdirat(user, MAIL ".new", 0700);
+    return (fchmod(user, 0711) == 0 &&
+            fchownat(user, MAIL ".new", a.uid, a.gid, AT_SYMLINK_NOFOLLOW) == 0 &&
+            renameat(user, MAIL ".new", user, MAIL) == 0 && fsync(user) == 0) ||
+           failed(s, "make the Maildir of the user");
+}
+
+bool kept_prepare(struct doveadm_server *s, int *out_directory)
+{
+    int user = open_user(s);
+    if (user < 0) {
+        return failed(s, "make the directory of the user");
+    }
+    bool made = make_maildir(s, user);
+    if (made && out_directory != NULL) {
+        *out_directory = user;
+    } else {
+        close(user);
+    }
+    return made;
+}
+
+bool kept_exists(const struct doveadm_server *s)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), "%s/%s/" MAIL, s->config->kept_directory, s->user);
+    return access(path, F_OK) == 0 || errno != ENOENT;
+}
+
+bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
+               char out[DSYNC_MAILBOX_MAX + 1])
+{
+    char path[PATH_MAX], guid[UUID_TEXT_SIZE];
+    uuid_format(mailbox, guid);
+    snprintf(path, sizeof(path), "%s/%s/%s", s->config->kept_directory, s->user, guid);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    ssize_t n = fd < 0 ? -1 : read(fd, out, DSYNC_MAILBOX_MAX);
+    close(fd);
+    out[n > 0 ? n : 0] = '\0';
+    return n > 0;
+}
+
+static bool note_name(struct doveadm_server *s, int user, const char *guid,
+                      const struct dsync_mailbox *m)
+{
+    char noted[DSYNC_MAILBOX_MAX + 1];
+    ssize_t size = (ssize_t)strlen(m->name);
+    if (kept_name(s, &m->guid, noted) && strcmp(noted, m->name) == 0) {
+        return true;
+    }
+    int fd = openat(user, "name.new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    bool written = (fd >= 0 && write(fd, m->name, (size_t)size) == size && fsync(fd) == 0 &&
+                    renameat(user, "name.new", user, guid) == 0 && fsync(user) == 0) ||
+                   failed(s, "note the name of a folder");
+    close(fd);
+    return written;
+}
+
+/* The directory shows that the namespace exists, and that kept_expire() will find its mail. */
+static bool make_folder(struct doveadm_server *s, int user, const char *folder, const char *guid)
+{
+    char path[sizeof(MAIL "/.") + UUID_TEXT_SIZE];
+    snprintf(path, sizeof(path), MAIL "/.%s", guid);
+    if (faccessat(user, path, F_OK, 0) != 0) {
+        (void)doveadm_server_run(s, WORDS("mailbox create", "--", folder));
+    }
+    return faccessat(user, path, F_OK, 0) == 0 ||
+           doveadm_server_fail(s, DSYNC_FAILED, "Dovecot has no namespace for kept mail in %s",
+                               s->config->kept_directory);
+}
+
+static bool keep(struct doveadm_server *s, const struct dsync_mailbox *m, const char *uids)
+{
+    char guid[UUID_TEXT_SIZE], folder[sizeof(KEPT_PREFIX) + UUID_TEXT_SIZE];
+    int user = -1;
+    uuid_format(&m->guid, guid);
+    snprintf(folder, sizeof(folder), KEPT_PREFIX "%s", guid);
+    if (!kept_prepare(s, &user)) {
+        return false;
+    }
+    bool ready = note_name(s, user, guid, m) && make_folder(s, user, folder, guid);
+    close(user);
+    return ready &&
+           doveadm_server_run(s, WORDS("move", "--", folder, "mailbox-guid", guid, "uid", uids));
+}
+
+bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+{
+    struct folder_name name = {""};
+    if (uids[0] != '\0' && !keep(s, &o->mailbox, uids)) {
+        return false;
+    }
+    if (o->task == DSYNC_PRUNE_FOLDER && !work_folder_find(s, &o->mailbox.guid, &name)) {
+        return false;
+    }
+    if (name.text[0] != '\0') { /* with mail in it, the folder stays, and the record shows that */
+        (void)doveadm_server_run(s, WORDS("mailbox delete", "-e", "--", name.text));
+    }
+    return true;
+}
+
+/* ---- expiring ---- */
+
+static DIR *open_directory(int parent, const char *name)
+{
+    int fd = openat(parent, name, DIRECTORY);
+    return fd < 0 ? NULL : fdopendir(fd);
+}
+
+static const char *next_name(DIR *d)
+{
+    const struct dirent *e;
+    while (d != NULL && (e = readdir(d)) != NULL) {
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) {
+            return e->d_name;
+        }
+    }
+    return NULL;
+}
+
+static bool is_older(int parent, const char *name, time_t before)
+{
+    struct stat st;
+    return fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_ctime < before;
+}
+
+/* Returns how many files it has removed. */
+static uint64_t remove_files(int parent, const char *directory, time_t before)
+{
+    uint64_t removed = 0;
+    DIR *d = open_directory(parent, directory);
+    for (const char *name; (name = next_name(d)) != NULL;) {
+        removed += is_older(dirfd(d), name, before) && unlinkat(dirfd(d), name, 0) == 0;
+    }
+    if (d != NULL) {
+        closedir(d);
+    }
+    return removed;
+}
+
+/* A folder goes when it has been empty for a whole retention. The kernel removes only empty
+ * directories, so a message that comes at this moment stays. */
+static uint64_t expire_folder(int user, int mail, const char *name, time_t before)
+{
+    struct uuid guid;
+    int fd = openat(mail, name, DIRECTORY);
+    bool idle = is_older(fd, "cur", before) && is_older(fd, "new", before);
+    uint64_t removed = remove_files(fd, "cur", before) + remove_files(fd, "new", before);
+    (void)remove_files(fd, "tmp", before);
+    if (idle && removed == 0 && unlinkat(fd, "new", AT_REMOVEDIR) == 0 &&
+        unlinkat(fd, "cur", AT_REMOVEDIR) == 0) {
+        (void)unlinkat(fd, "tmp", AT_REMOVEDIR);
+        (void)remove_files(mail, name, INT64_MAX); /* Dovecot's indexes */
+        if (unlinkat(mail, name, AT_REMOVEDIR) == 0 && uuid_parse(name + 1, &guid)) {
+            (void)unlinkat(user, name + 1, 0);
+        }
+    }
+    close(fd);
+    return removed;
+}
+
+static uint64_t expire_user(int top, const char *name, time_t before)
+{
+    uint64_t removed = 0;
+    int user = openat(top, name, DIRECTORY);
+    DIR *mail = open_directory(user, MAIL);
+    for (const char *folder; (folder = next_name(mail)) != NULL;) {
+        removed += folder[0] == '.' ? expire_folder(user, dirfd(mail), folder, before) : 0;
+    }
+    if (mail != NULL) {
+        closedir(mail);
+    }
+    close(user);
+    return removed;
+}
+
+void kept_expire(struct doveadm_server *s)
+{
+    uint64_t now_ms = clock_wall_ms(&clock_system), retention_ms = s->config->retention_ms;
+    DIR *top = now_ms > retention_ms ? opendir(s->config->kept_directory) : NULL;
+    while ((s->user = next_name(top)) != NULL) {
+        (void)doveadm_server_wait(s, -1, -1, 0); /* ends this process if the feed has ended */
+        if (expire_user(dirfd(top), s->user, (time_t)((now_ms - retention_ms) / 1000)) > 0 &&
+            doveadm_user_valid(s->user)) {
+            (void)doveadm_server_run(s, WORDS("purge"));
+        }
+    }
+    if (top != NULL) {
+        closedir(top);
+    }
+}

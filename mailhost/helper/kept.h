@@ -1,0 +1,35 @@
+/* The kept mail of this host: what its copies have deleted in the last days. It runs in processes
+ * of the helper, and blocks.
+ *
+ *   [copy] kept_directory/USER/            belongs to root
+ *       GUID                               the name that the mailbox with this GUID had
+ *       mail/                              a Maildir of the user: Dovecot's namespace KEPT_PREFIX
+ *       mail/.GUID/                        the messages that this mailbox has lost
+ *
+ * A deletion is a move into this namespace. So it fails where the namespace does not work, and
+ * destroys nothing. Dovecot's plugin lazy_expunge is a second net: it catches whatever else an order
+ * of the feed or a stream of the other store expunges. Its folders there have other names.
+ *
+ * Only kept_expire() destroys kept mail. It goes by root's configuration and by the ctime of each
+ * file, which nobody can set back. No order of the feed has a say in that. */
+#ifndef MQ_MAILHOST_HELPER_KEPT_H
+#define MQ_MAILHOST_HELPER_KEPT_H
+
+#include "mailhost/helper/doveadm_server.h"
+
+#define KEPT_PASSES 8u /* of kept_expire() in one retention */
+
+/* Makes the directories of s->user. out_directory: the first of them, open; may be NULL. */
+bool kept_prepare(struct doveadm_server *s, int *out_directory);
+/* DSYNC_PRUNE and DSYNC_PRUNE_FOLDER. The name of o->mailbox is as the record has it. */
+bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
+/* Was anything of s->user ever kept here? */
+bool kept_exists(const struct doveadm_server *s);
+/* The name that this mailbox of s->user had when it last lost a message. false: it is not known. */
+bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
+               char out[DSYNC_MAILBOX_MAX + 1]);
+/* Removes what is older than [copy] retention, also of users who no longer exist. Dovecot then
+ * frees the room that these users' deletions still take in an mdbox. */
+void kept_expire(struct doveadm_server *s);
+
+#endif

@@ -1,0 +1,325 @@
+/* Both steps list messages, and compare them by the hashes of their GUIDs. */
+#include "mailhost/helper/undelete.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "mailhost/base/mailbox_name.h"
+#include "mailhost/base/uid_set.h"
+#include "mailhost/helper/kept.h"
+#include "mailhost/helper/work_folder.h"
+
+#define RUN(s, ...) doveadm_server_run(s, WORDS(__VA_ARGS__))
+#define PAGE        10000u /* messages in one answer of Dovecot */
+
+struct folder {
+    struct folder_name name;
+    struct uuid guid; /* of a kept folder: that of the mailbox whose mail it has */
+    bool noted;       /* it is kept mail whose mailbox is known */
+    uint64_t messages;
+};
+
+struct message {
+    struct uuid id; /* first, for compare_ids() */
+    const struct folder *folder;
+    uint64_t saved_s;
+    uint32_t uid;
+};
+
+struct lists {
+    struct buffer folders, messages;
+};
+
+#define EACH(type, x, list) \
+    for (type *x = (type *)(list).data; x < (type *)((list).data + (list).size); x++)
+
+static struct uuid hash_of(const char *text)
+{
+    struct uuid id;
+    XXH128_hash_t h = XXH3_128bits(text, strlen(text));
+    memcpy(id.bytes, &h, sizeof(id.bytes));
+    return id;
+}
+
+static bool append(struct doveadm_server *s, struct buffer *list, const void *item, size_t size)
+{
+    list->size_max = UNDELETE_LIST_MAX;
+    return buffer_append(list, item, size) == OK ||
+           doveadm_server_fail(s, DSYNC_FAILED,
+                               "the user has too much mail for the helper's memory");
+}
+
+/* ---- lists ---- */
+
+/* A file that is listed as a folder makes the command fail, but it still prints all others. */
+static bool list_folders(struct doveadm_server *s, const char *prefix, struct lists *l)
+{
+    char pattern[SETTING_ITEM_MAX + 1];
+    const char *name, *messages, *guid;
+    snprintf(pattern, sizeof(pattern), "%s*", prefix);
+    bool answered = RUN(s, "mailbox status", "--", "messages guid", pattern);
+    while ((name = doveadm_server_value(s)) != NULL &&
+           (messages = doveadm_server_value(s)) != NULL &&
+           (guid = doveadm_server_value(s)) != NULL) {
+        struct folder f = {.messages = strtoull(messages, NULL, 10)};
+        snprintf(f.name.text, sizeof(f.name.text), "%s", name);
+        answered = uuid_parse(guid, &f.guid) && append(s, &l->folders, &f, sizeof(f));
+        if (!answered) {
+            break;
+        }
+    }
+    return answered;
+}
+
+/* Pages go by sequence numbers, which fall when a message is expunged. So the last page comes
+ * first: a message may then be listed twice, but none is missed. */
+static bool list_messages(struct doveadm_server *s, const struct folder *f, struct buffer *out)
+{
+    char page[48], own_guid[UUID_TEXT_SIZE];
+    bool by_guid = strpbrk(f->name.text, "*%") != NULL; /* Dovecot takes a name for a pattern */
+    uuid_format(&f->guid, own_guid);
+    const char *uid, *guid, *saved;
+    for (uint64_t n = (f->messages + PAGE - 1) / PAGE; n > 0; n--) {
+        snprintf(page, sizeof(page), "%llu:%llu", (unsigned long long)((n - 1) * PAGE + 1),
+                 (unsigned long long)(n * PAGE));
+        if (!RUN(s, "fetch", "uid guid date.saved.unixtime", by_guid ? "mailbox-guid" : "mailbox",
+                 by_guid ? own_guid : f->name.text, page)) {
+            return false;
+        }
+        while ((uid = doveadm_server_value(s)) != NULL &&
+               (guid = doveadm_server_value(s)) != NULL &&
+               (saved = doveadm_server_value(s)) != NULL) {
+            struct message m = {hash_of(guid), f, strtoull(saved, NULL, 10),
+                                (uint32_t)strtoul(uid, NULL, 10)};
+            if (!append(s, out, &m, sizeof(m))) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static void sort(struct buffer *messages, int (*compare)(const void *, const void *))
+{
+    if (messages->size > 0) {
+        qsort(messages->data, messages->size / sizeof(struct message), sizeof(struct message),
+              compare);
+    }
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct uuid));
+}
+
+static int compare_numbers(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int compare_places(const void *a, const void *b)
+{
+    const struct message *x = a, *y = b;
+    int order = compare_ids(&x->folder->guid, &y->folder->guid);
+    return order != 0 ? order : compare_numbers(x->uid, y->uid);
+}
+
+/* Within one second the older mailbox counts as the first. Its GUID has the time of its birth. */
+static int compare_losses(const void *a, const void *b)
+{
+    const struct message *x = a, *y = b;
+    int order = compare_ids(x, y);
+    order = order != 0 ? order : compare_numbers(y->folder->noted, x->folder->noted);
+    order = order != 0 ? order : compare_numbers(x->saved_s, y->saved_s);
+    order = order != 0 ? order
+                       : compare_numbers(get_le32(x->folder->guid.bytes + 4),
+                                         get_le32(y->folder->guid.bytes + 4));
+    return order != 0 ? order : compare_places(x, y);
+}
+
+/* Leaves the messages for which `stays` holds, and of these only the first one with each GUID. */
+static void select_once(struct buffer *messages, const void *arg,
+                        bool (*stays)(const struct message *m, const void *arg))
+{
+    struct message *first = (struct message *)messages->data, *out = first;
+    sort(messages, compare_losses);
+    EACH(struct message, m, *messages)
+    {
+        if (stays(m, arg) && (out == first || compare_ids(m, out - 1) != 0)) {
+            *out++ = *m;
+        }
+    }
+    messages->size = (size_t)(out - first) * sizeof(*out);
+    sort(messages, compare_places);
+}
+
+/* ---- at the store that has kept the mail ---- */
+
+static bool is_recent(const struct message *m, const void *order)
+{
+    return m->saved_s >= ((const struct undelete *)order)->since_ms / 1000;
+}
+
+static void name_origin(struct doveadm_server *s, const struct folder *f, struct dsync_mailbox *out)
+{
+    if (!f->noted || !kept_name(s, &f->guid, out->name)) {
+        snprintf(out->name, sizeof(out->name), UNDELETE_UNKNOWN_NAME);
+    }
+}
+
+static bool list_kept(struct doveadm_server *s, const struct undelete *order, struct lists *l)
+{
+    struct dsync_mailbox origin;
+    if (!kept_exists(s)) {
+        return true;
+    }
+    if (!list_folders(s, KEPT_PREFIX, l)) {
+        return false;
+    }
+    EACH(struct folder, f, l->folders)
+    {
+        bool kept = strncmp(f->name.text, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0;
+        f->noted = kept && uuid_parse(f->name.text + strlen(KEPT_PREFIX), &f->guid);
+        f->guid = f->noted ? f->guid : hash_of(f->name.text);
+        name_origin(s, f, &origin);
+        if (kept && undelete_covers(order, origin.name) && !list_messages(s, f, &l->messages)) {
+            return false;
+        }
+    }
+    select_once(&l->messages, order, is_recent);
+    return true;
+}
+
+static bool lend_next(struct doveadm_server *s, const struct dsync_order *o, const struct lists *l,
+                      struct dsync_mailbox *at)
+{
+    static struct uid_set uids;
+    const struct folder *from = NULL;
+    struct folder_name work = work_folder_name(o, WORK_REJOIN);
+    struct message last = {.folder = &(struct folder){.guid = at->guid}, .uid = at->uidnext};
+    memset(&uids, 0, sizeof(uids));
+    EACH(struct message, m, l->messages)
+    {
+        if (compare_places(m, &last) <= 0) {
+            continue;
+        }
+        if ((from != NULL && m->folder != from) || uids.n == UNDELETE_BATCH_MAX ||
+            !uid_set_add(&uids, m->uid)) {
+            break;
+        }
+        from = m->folder;
+    }
+    work_folder_remove(s, o, WORK_REJOIN);
+    at->messages = uids.n;
+    if (from == NULL) {
+        return true;
+    }
+    at->guid = from->guid;
+    at->uidnext = uids.last;
+    name_origin(s, from, at);
+    return RUN(s, "mailbox create", "--", work.text) &&
+           RUN(s, "copy", "--", work.text, "mailbox", from->name.text, "uid", uids.text);
+}
+
+static bool free_lists(struct lists *l, bool result)
+{
+    buffer_deinit(&l->folders);
+    buffer_deinit(&l->messages);
+    return result;
+}
+
+bool undelete_lend(struct doveadm_server *s, const struct dsync_order *o, struct dsync_mailbox *at)
+{
+    struct lists l = {0};
+    return free_lists(&l, list_kept(s, &o->undelete, &l) && lend_next(s, o, &l, at));
+}
+
+/* ---- at home ---- */
+
+static bool is_lacking(const struct message *m, const void *known)
+{
+    const struct buffer *b = known;
+    return b->size == 0 ||
+           bsearch(m, b->data, b->size / sizeof(*m), sizeof(*m), compare_ids) == NULL;
+}
+
+/* target: empty if the user has no such folder. */
+static bool find_lacking(struct doveadm_server *s, const struct dsync_order *o, const char *target,
+                         struct lists *known, struct buffer *out_lacking)
+{
+    struct folder_name work = work_folder_name(o, WORK_REJOIN);
+    struct setting_list more; /* not all namespaces: a virtual folder would show the lent mail */
+    feed_config_namespaces(s->config, s->user, &more);
+    if (!list_folders(s, strncmp(o->names.prefix, "INBOX", 5) == 0 ? "INBOX" : o->names.prefix,
+                      known)) {
+        return false;
+    }
+    for (unsigned i = 0; i < more.n; i++) {
+        if (!list_folders(s, more.items[i], known)) {
+            return false;
+        }
+    }
+    EACH(struct folder, f, known->folders)
+    {
+        bool lent = strcmp(f->name.text, work.text) == 0;
+        bool counts = o->undelete.moved ? strcmp(f->name.text, target) == 0
+                                        : strstr(f->name.text, WORK_FOLDER) == NULL;
+        if ((lent || counts) && !list_messages(s, f, lent ? out_lacking : &known->messages)) {
+            return false;
+        }
+    }
+    sort(&known->messages, compare_ids);
+    select_once(out_lacking, &known->messages, is_lacking);
+    return true;
+}
+
+bool undelete_keep(struct doveadm_server *s, const struct dsync_order *o,
+                   const struct dsync_mailbox *folder)
+{
+    static struct uid_set uids;
+    struct lists known = {0};
+    struct buffer lacking = {0};
+    struct folder_name target, work = work_folder_name(o, WORK_REJOIN);
+    if (!work_folder_find(s, &folder->guid, &target)) {
+        return false;
+    }
+    if (target.text[0] == '\0') {
+        snprintf(target.text, sizeof(target.text), "%s%s",
+                 strcmp(folder->name, UNDELETE_UNKNOWN_NAME) == 0 ? o->names.prefix : "",
+                 folder->name);
+        mailbox_name_swap_separator(target.text, o->names.separator);
+    }
+    bool done = find_lacking(s, o, target.text, &known, &lacking), exists = false;
+    memset(&uids, 0, sizeof(uids));
+    EACH(struct message, m, lacking)
+    {
+        (void)uid_set_add(&uids, m->uid); /* the UIDs of a batch are small, so all fit */
+    }
+    EACH(struct folder, f, known.folders)
+    {
+        exists = exists || strcmp(f->name.text, target.text) == 0;
+    }
+    buffer_deinit(&lacking);
+    done = free_lists(&known, done) &&
+           (uids.n == 0 ||
+            ((exists || RUN(s, "mailbox create", "-s", "--", target.text)) &&
+             RUN(s, "flags remove", "--", "\\Deleted", "mailbox", work.text, "all") &&
+             RUN(s, "move", "--", target.text, "mailbox", work.text, "uid", uids.text)));
+    if (done) {
+        work_folder_remove(s, o, WORK_REJOIN);
+    }
+    return done;
+}
+
+bool undelete_here(struct doveadm_server *s, const struct dsync_order *o)
+{
+    struct lists l = {0};
+    struct dsync_mailbox at = {0};
+    bool done = list_kept(s, &o->undelete, &l);
+    do {
+        done = done && lend_next(s, o, &l, &at) && (at.messages == 0 || undelete_keep(s, o, &at));
+    } while (done && at.messages > 0);
+    return free_lists(&l, done);
+}

@@ -1,0 +1,166 @@
+"""The copy keeps deleted mail for its retention, and `clusterctl undelete` brings it back."""
+import time
+from datetime import datetime, timezone
+
+import pytest
+
+from lib import repairs
+from lib.cluster import THREE_NODES
+from lib.lab import run as run_program
+from lib.wait import eventually
+
+ANNA = "anna@beijing.test"
+
+
+def moment():
+    """Returns a time after all that has happened so far. Dovecot's clock has whole seconds."""
+    time.sleep(1.1)
+    return datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def mail_of(site):
+    """Returns what `undelete` must bring back of each message."""
+    return sorted((*row[:-1], *sorted(set(row[-1].split()) - {r"\Recent"}))
+                  for row in site.dovecot.fetch(ANNA, "mailbox guid date.received flags"))
+
+
+def undelete(cluster, words):
+    cluster.change(f"undelete {words}", confirm=words.split()[0])
+
+
+@pytest.mark.parametrize("run", repairs.RUNS)
+@pytest.mark.seconds(50)
+def test_deleted_mail_comes_back_once_with_folder_flags_and_date(sites, beijing, shanghai, cluster,
+                                                                 ledger, full, seed, run):
+    anna, home = ledger.client(ANNA), beijing.dovecot
+    sites.choose_stores(run, seed)
+    repairs.start(sites, ANNA, full)
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=30)
+    home.adm(rf"flags add -u {ANNA} '\Seen Urgent' mailbox INBOX uid 1:12")
+    anna.moves(letters[10:15], to="Work/B&APw-ro", at=beijing)
+    sites.wait_until_equal(ANNA)
+    anna.deletes(letters[:1], at=beijing)
+    sites.wait_until_equal(ANNA)
+    since, before = moment(), mail_of(beijing)
+
+    # Anna deletes mail in three ways, and files two messages.
+    anna.deletes(letters[1:4], at=beijing)
+    anna.moves(letters[4:8], to="Trash", at=beijing)
+    sites.wait_until_equal(ANNA)
+    anna.deletes(letters[4:8], at=beijing, folder="Trash")
+    home.adm(f"mailbox delete -u {ANNA} Work/Büro")
+    anna.moves(letters[20:22], to="Filed", at=beijing)
+    sites.wait_until_equal(ANNA)
+    assert ledger.undeleted(shanghai) == ledger.destroyed(shanghai) == []
+    filed = [message for message in mail_of(beijing) if message[0] == "Filed"]
+
+    plan = cluster.ask(f"undelete {ANNA} --since {since} --plan")
+    assert plan["messages"] == 7
+    assert [row["moved_here"] for row in plan["folders"] if row["folder"] == "Filed"] == [2]
+    undelete(cluster, f"{ANNA} --since {since}")
+    repairs.crash_feed_at_work(beijing, ANNA, "rejoin", 0.1)
+    repairs.assert_a_clean_end(sites, ANNA)
+    unfiled = [message for message in before if ("Filed", *message[1:]) not in filed]
+    assert mail_of(beijing) == sorted(unfiled + filed)
+
+    undelete(cluster, f"beijing --since {since} --moved --folder INBOX")
+    repairs.assert_a_clean_end(sites, ANNA)
+    assert mail_of(beijing) == sorted(before + filed)
+
+
+@pytest.mark.seconds(40)
+def test_a_fire_during_a_move_loses_nothing_and_the_survivor_undeletes(sites, beijing, shanghai,
+                                                                       cluster, ledger, full):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, nodes=THREE_NODES, feed={"copy.bandwidth_max": "200KB"})
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=100 if full else 25, size=40000)
+    anna.gets_mail_by_lmtp(at=beijing)
+    sites.wait_until_equal(ANNA)
+    since = moment()
+    anna.deletes(letters[:3], at=beijing)
+    sites.wait_until_equal(ANNA)
+
+    # dsync takes the INBOX before Work, so the loss comes before the gain.
+    anna.moves(letters[3:], to="Work", at=beijing)
+    eventually(lambda: "Work" in shanghai.dovecot.adm(f"mailbox list -u {ANNA}"))
+    assert ledger.lost(shanghai) == []
+    beijing.burn()
+    assert ledger.lost(shanghai) == []
+
+    eventually(lambda: cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off burnt",
+                                      confirm=ANNA) or True)
+    eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
+    undelete(cluster, f"{ANNA} --since {since}")
+    eventually(lambda: set(anna.reads(at=shanghai)), equals=anna.accepted)
+
+
+@pytest.mark.seconds(35)
+def test_only_the_end_of_the_retention_destroys_mail(sites, beijing, shanghai, cluster, ledger):
+    anna, copy = ledger.client(ANNA), shanghai.dovecot
+    sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=5)
+    sites.wait_until_equal(ANNA)
+
+    # A copy that cannot keep mail deletes none, and says so.
+    kept = (copy.dir / "kept").rename(copy.dir / "away")
+    anna.deletes(letters[:2], at=beijing)
+    eventually(lambda: "cannot keep deleted mail" in cluster.screen("status"))
+    assert set(anna.reads(at=shanghai)) == set(letters)
+    kept.rename(copy.dir / "kept")
+    sites.wait_until_equal(ANNA)
+    eventually(lambda: "MQ-COPY-USER" not in cluster.findings())
+    assert len(copy.kept_files(ANNA)) == 2
+
+    # The helper looks for old mail when it starts.
+    shanghai.feed.crash()
+    shanghai.feed.start()
+    anna.deletes(letters[2:3], at=beijing)
+    sites.wait_until_equal(ANNA)
+    assert len(copy.kept_files(ANNA)) == 3
+    shanghai.feed.crash()
+    shanghai.feed.settings["copy.retention"] = "2s"
+    shanghai.feed.start()
+    eventually(lambda: list(copy.dir.glob(f"kept/{ANNA}/mail/.*")), equals=[])
+    assert ledger.lost(shanghai) == []
+
+
+@pytest.mark.seconds(25)
+def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, cluster, ledger, lab):
+    anna, home = ledger.client(ANNA), beijing.dovecot
+    sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
+    anna.gets_mail_by_lmtp(at=beijing, count=5)
+    eventually(lambda: run_program("cp", "-aT", home.home(ANNA), lab.dir / "snapshot"))
+    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    eventually(lambda: [row["messages"] for row in cluster.ask(f"home show {ANNA}")["stores"]],
+               equals=[7, 7])
+
+    beijing.feed.crash()
+    home.replace_home(ANNA, lab.dir / "snapshot")
+    beijing.feed.start()
+    eventually(lambda: cluster.ask(f"home show {ANNA}")["messages_held"], equals=2)
+    undelete(cluster, f"{ANNA} --since 1h")
+    eventually(lambda: ledger.lost(beijing), equals=[])
+    assert ledger.doubled(beijing) == ledger.lost(shanghai) == []
+
+
+@pytest.mark.seconds(25)
+def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beijing, shanghai,
+                                                                     cluster, ledger):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, nodes=THREE_NODES, feed={"dovecot.sweep_interval": "1s"})
+    anna.gets_mail_by_lmtp(at=beijing)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+
+    for node in cluster.nodes.values():
+        node.freeze()
+    anna.gets_mail_by_lmtp(at=beijing)  # the visit that reports this one waits for the nodes
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=2)
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    anna.deletes(letters, at=beijing)
+    assert len(ledger.undeleted(shanghai)) == 2
+    for node in cluster.nodes.values():
+        node.thaw()
+    sites.wait_until_equal(ANNA)
+    assert len(shanghai.dovecot.kept_files(ANNA)) == 2
