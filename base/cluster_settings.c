@@ -49,6 +49,11 @@ const struct cluster_setting cluster_setting_rows[] = {
                   "where each mail store copies its mail: STORE=STORE@host:port, or STORE=off; "
                   "clusterctl copy pair and copy off write it"),
      "the feeds follow within seconds. No mail is deleted", false},
+    {SETTING_DURATION("copy", "delay_max", S, delay_max_ms, "1m", 1000, 86400000,
+                      "how long mail may wait for its copy, and a mail host may be silent"),
+     "status turns yellow when mail waits longer, and red when a home is silent longer. The "
+     "copying does not change",
+     false},
     {SETTING_INTEGER("cluster", "feature_level", S, feature_level, "1", 1, 1000,
                      "features that the cluster uses; raise it after an upgrade"),
      "the nodes use what the new release has added. Older releases can't take part any more", true},

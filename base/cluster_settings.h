@@ -10,12 +10,14 @@
 
 #define CLUSTER_SETTING_KEY_MAX 64
 #define COPY_OFF                "off"
+#define COPY_DELAY_MAX_MS       60000u /* the default of copy.delay_max */
 
 struct cluster_settings {
     bool preference, unprotected_writes;
     uint64_t checkpoint_bytes, checkpoint_interval_ms;
     uint64_t client_bytes_max, client_requests_max, node_bytes_max, node_requests_max;
     uint64_t feature_level;
+    uint64_t delay_max_ms;
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;     /* STORE=STORE@host:port, or STORE=off */
 };

@@ -85,7 +85,8 @@ const struct command commands[] = {
      .summary = "whether mail and cluster are well, and what to do next",
      .text =
          "The first line speaks of your mail, and then of the cluster that keeps the record of "
-         "it. OK means that all recorded mail exists at two sites or more, and that the "
+         "it. OK means that all mail older than a minute (copy.delay_max) exists at two sites, and "
+         "that the "
          "cluster is well. The next lines say which sites and nodes the record survives, "
          "what to do next, and what not to do. Then come a table of the sites and the other "
          "findings. Each finding has a severity, a name, a sentence and the next step.\n\n"
@@ -526,13 +527,15 @@ const struct command commands[] = {
      .run = run_home_show},
     {.words = "home set",
      .summary = "move users to another home",
-     .text = "Use this when a user has the wrong home, or when you take a mail server out of "
-             "service. Two homes must never take mail for one user at once. So first switch off "
-             "the delivery and the logins at the old home, and say how with --old-host-is-off.\n\n"
-             "The plan says what the new home lacks. These messages stay behind at the old home. "
-             "The command names the next home. It becomes the home when its feed is ready. Until "
-             "then you can name the old home again.\n\n"
-             "With --store instead of users it moves all users of a store, as after a fire.",
+     .text =
+         "Use this when a user has the wrong home, or when you take a mail server out of "
+         "service. Two homes must never take mail for one user at once. So first switch off "
+         "the delivery and the logins at the old home, and say how with --old-host-is-off.\n\n"
+         "The plan says what the new home lacks, and how old this count is. These messages stay "
+         "behind at the old home. The plan warns while Dovecot still runs there. "
+         "The command names the next home. It becomes the home when its feed is ready. Until "
+         "then you can name the old home again.\n\n"
+         "With --store instead of users it moves all users of a store, as after a fire.",
      .args = "[USER...]",
      .flags = {"to", "store", "old-host-is-off"},
      .marks = LEADER | DANGER,
@@ -581,9 +584,11 @@ const struct command commands[] = {
     {.words = "copy status",
      .summary = "how much mail is not copied yet, and when it will be",
      .text =
-         "DONE is the part of a store's mail that another site has, too. BEHIND says how long the "
-         "oldest change has waited. ETA follows from the rate of the last half minute. Below "
-         "stand the users who are being restored, repaired or seeded.",
+         "DONE is the part of a store's mail that another site has, too. OLDEST says how long the "
+         "oldest other message has waited. AS OF is the age of the store's last complete report; "
+         "? means that the record does not know. ETA follows from the bytes of the last half "
+         "minute, so many small messages take longer. Below stand the users who are being "
+         "restored, repaired or seeded.",
      .marks = TABLE,
      .timeout_ms = 600000,
      .exits = {EXIT_DEGRADED},

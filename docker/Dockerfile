@@ -42,10 +42,10 @@ ARG TAG=local
 LABEL mailquorum.tag=$TAG
 USER 65532:65532
 EXPOSE 7400
-# Healthy: the node answers, hears a majority, and finds nothing red (0, 10). No restart brings back a majority that is away: where something
+# Healthy: the node answers, hears a majority, and finds nothing red in the cluster (0, 10). No restart brings back a majority that is away: where something
 # restarts what is unhealthy, let it not do so with a node.
 HEALTHCHECK --interval=30s --timeout=10s --start-period=30s \
-    CMD clusterctl --node unix:/run/mailquorum/sock status --local -q --timeout 5s >/dev/null; case $? in 0|10) ;; *) exit 1 ;; esac
+    CMD clusterctl --node unix:/run/mailquorum/sock status --local --exit-when-healthy -q --timeout 4s >/dev/null; case $? in 0|10) ;; *) exit 1 ;; esac
 CMD ["mailquorumd", "--config", "/etc/mailquorum/mailquorumd.conf"]
 
 FROM node AS lab

@@ -213,6 +213,7 @@ static void user_gone(struct feed *f, struct feed_user *u)
     stuck_over(&f->stuck, u);
     u->pending_since_ms = u->patient_until_ms = 0;
     u->failures = 0;
+    u->inbox_replaced = false;
 }
 
 /* If a mailbox was left over, the user stays pending: not all that it held is reported. */

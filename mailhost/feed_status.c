@@ -7,32 +7,18 @@
 
 struct sums {
     uint64_t pending, mailboxes, oldest_ms;
-    uint64_t copies, unsure, copies_oldest_ms, now_ms;
+    uint64_t inboxes_replaced, now_ms;
 };
-
-static void take_oldest(uint64_t *oldest_ms, uint64_t at_ms)
-{
-    if (at_ms != 0 && (*oldest_ms == 0 || at_ms < *oldest_ms)) {
-        *oldest_ms = at_ms;
-    }
-}
-
-/* After a run the copy needs a moment to report what it got. */
-static void count_copies(struct sums *n, const struct copy_user *u)
-{
-    bool settles = u->copied_ms != 0 && n->now_ms < u->copied_ms + FEED_STATUS_COPIED_MS;
-    n->copies += u->since_ms != 0;
-    n->unsure += u->comparisons > 0 || (u->since_ms != 0 && u->copied_ms == 0);
-    take_oldest(&n->copies_oldest_ms, u->since_ms != 0 ? u->since_ms : settles ? u->copied_ms : 0);
-}
 
 static void count_user(void *arg, struct feed_user *u)
 {
     struct sums *n = arg;
     n->mailboxes += u->mailboxes_n;
     n->pending += u->pending_since_ms != 0;
-    take_oldest(&n->oldest_ms, u->pending_since_ms);
-    count_copies(n, &u->copy);
+    n->inboxes_replaced += u->inbox_replaced;
+    if (u->pending_since_ms != 0 && (n->oldest_ms == 0 || u->pending_since_ms < n->oldest_ms)) {
+        n->oldest_ms = u->pending_since_ms;
+    }
 }
 
 struct problems_box {
@@ -76,11 +62,9 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.sweep_interval_ms = s->interval_ms;
     m.pending_since_ms = n.oldest_ms == 0 ? 0 : wall_ms - (n.now_ms - n.oldest_ms);
     m.copy_to = (char *)c->copy_store;
-    m.copy_waiting = n.copies;
-    m.copy_unsure = n.unsure;
     m.copy_bytes_per_s = s->throttle != NULL ? throttle_rate(s->throttle, n.now_ms) : 0;
     m.copy_port = c->copy_port;
-    m.copy_since_ms = n.copies_oldest_ms == 0 ? 0 : wall_ms - (n.now_ms - n.copies_oldest_ms);
+    m.inboxes_replaced = n.inboxes_replaced;
     store_facts_encode(s->facts, &facts);
     m.facts = s->facts->version != 0 ? &facts : NULL;
     fill_problems(w->problems, &box, &m);

@@ -7,10 +7,9 @@
 #include "mailhost/mailbox/visit.h"
 #include "proto/store_facts.h"
 
-#define FEED_VERSION          "0.1.0"
-#define FEED_STATUS_MS        3000u
-#define FEED_STATUS_POLL_MS   500u
-#define FEED_STATUS_COPIED_MS 10000u
+#define FEED_VERSION        "0.1.0"
+#define FEED_STATUS_MS      3000u
+#define FEED_STATUS_POLL_MS 500u
 
 struct feed_status {
     const struct visit_world *world; /* borrowed, as the next two */

@@ -23,9 +23,9 @@ static const struct setting table[] = {
                    "address:port on which nodes, feeds and clusterctl reach this node"),
     SETTING_STRING("node", "socket", struct config, socket, "",
                    "unix socket for programs on this machine; empty: none"),
-    SETTING_STRING("node", "notify_command", struct config, notify_command, "",
-                   "program that gets each new severity and the sentence of status as its two "
-                   "arguments"),
+    SETTING_STRING(
+        "node", "notify_command", struct config, notify_command, "",
+        "program that gets each page: its severity, its subject and the key of its finding"),
     SETTING_STRING("tls", "ca", struct config, ca, NULL, "certificate of the cluster's CA (PEM)"),
     SETTING_STRING("tls", "certificate", struct config, certificate, NULL,
                    "this node's certificate (PEM)"),

@@ -428,6 +428,7 @@ enum status node_wire(struct node *n)
         .self = &n->self, .shards = &n->shards, .changed = on_layout, .arg = n};
     views_init(&n->views, &n->self);
     n->own_view = (struct own_view){.self = &n->self,
+                                    .pager = &n->notifier.pager,
                                     .links = &n->links,
                                     .listener = &n->listener,
                                     .views = &n->views,

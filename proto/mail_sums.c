@@ -4,67 +4,73 @@
 
 #include "base/identity.h"
 
-static struct mail_site *site_of(struct mail_sums *sums, const char *site)
+static struct mail_sum *sum_of(struct mail_sum *list, unsigned *n, const char *site,
+                               const char *store)
 {
-    for (unsigned i = 0; i < sums->n; i++) {
-        if (strcmp(sums->sites[i].site, site) == 0) {
-            return &sums->sites[i];
+    for (unsigned i = 0; i < *n; i++) {
+        if (strcmp(list[i].site, site) == 0 && strcmp(list[i].store, store) == 0) {
+            return &list[i];
         }
     }
-    if (sums->n == MAIL_SITES_MAX) {
-        return NULL;
+    bool last = *n >= MAIL_SUMS_MAX - 1;
+    *n += *n < MAIL_SUMS_MAX;
+    list[*n - 1].site = last ? "" : site;
+    list[*n - 1].store = last ? "" : store;
+    return &list[*n - 1];
+}
+
+static void add(struct mail_sum *x, const Mq__SiteHolding *h)
+{
+    uint64_t complete_ms = h->unpositioned > 0 ? 0 : h->complete_ms;
+    if (x->stores == 0 || complete_ms < x->complete_ms) {
+        x->complete_ms = complete_ms;
     }
-    sums->sites[sums->n].site = site;
-    return &sums->sites[sums->n++];
+    if (h->waiting_messages > 0) {
+        bool first = x->waiting_messages == 0;
+        x->waiting_ms = first || h->waiting_ms < x->waiting_ms ? h->waiting_ms : x->waiting_ms;
+        if (first || h->waiting_after_ms < x->waiting_after_ms) {
+            x->waiting_after_ms = h->waiting_after_ms;
+        }
+    }
+    x->heard_ms = h->heard_ms > x->heard_ms ? h->heard_ms : x->heard_ms;
+    x->stores += h->stores;
+    x->homes += h->homes;
+    x->sole_messages += h->sole_messages;
+    x->sole_bytes += h->sole_bytes;
+    x->waiting_messages += h->waiting_messages;
+    x->waiting_bytes += h->waiting_bytes;
 }
 
 void mail_sums_read(const Mq__StatusView *v, struct mail_sums *out_sums)
 {
-    *out_sums = (struct mail_sums){.whole = v->quorum};
+    *out_sums = (struct mail_sums){.whole = v->quorum, .all = {.site = "", .store = ""}};
     for (size_t i = 0; i < v->n_shards; i++) {
         const Mq__ShardView *shard = v->shards[i];
         out_sums->whole &= shard->shard == SHARD_DIRECTORY || shard->sites_known;
         for (size_t k = 0; k < shard->n_sites; k++) {
             const Mq__SiteHolding *h = shard->sites[k];
-            struct mail_site *x = site_of(out_sums, h->site);
-            if (x == NULL) {
-                out_sums->whole = false;
-                continue;
-            }
-            x->stores += h->stores;
-            x->unpositioned += h->unpositioned;
-            x->sole_messages += h->sole_messages;
-            x->sole_bytes += h->sole_bytes;
-            if (h->complete_ms != 0 && (x->complete_ms == 0 || h->complete_ms < x->complete_ms)) {
-                x->complete_ms = h->complete_ms;
+            add(&out_sums->all, h);
+            add(sum_of(out_sums->sites, &out_sums->sites_n, h->site, ""), h);
+            /* A feed reports no position to a shard in which it has no users. */
+            if (h->store[0] != '\0' || h->messages > 0) {
+                add(sum_of(out_sums->stores, &out_sums->stores_n, h->site, h->store), h);
             }
         }
     }
 }
 
-struct copy_progress mail_sums_progress(const Mq__StatusView *v, const char *site,
-                                        const char *store, uint64_t bytes_left)
+struct copy_rate mail_sums_rate(const Mq__StatusView *v, const char *site, const char *store,
+                                uint64_t bytes_left)
 {
-    struct copy_progress p = {0};
+    struct copy_rate r = {0};
     for (size_t i = 0; i < v->n_feeds; i++) {
         const Mq__FeedStatus *f = v->feeds[i]->status;
-        if (strcmp(f->site, site) != 0 || (store != NULL && strcmp(f->store, store) != 0)) {
-            continue;
+        if (!v->feeds[i]->silent && strcmp(f->site, site) == 0 &&
+            (store == NULL || strcmp(f->store, store) == 0)) {
+            r.bytes_per_s += f->copy_bytes_per_s;
         }
-        if (v->feeds[i]->silent || f->copy_to[0] == '\0') {
-            return (struct copy_progress){0};
-        }
-        if (f->copy_since_ms != 0) {
-            uint64_t ms = v->as_of_ms > f->copy_since_ms ? v->as_of_ms - f->copy_since_ms : 0;
-            p.behind_ms = ms > p.behind_ms ? ms : p.behind_ms;
-            p.under_way = true;
-        }
-        p.on = true;
-        p.compares = p.compares || f->copy_unsure > 0;
-        p.users += f->copy_waiting;
-        p.bytes_per_s += f->copy_bytes_per_s;
     }
-    p.eta_known = p.under_way && p.bytes_per_s > 0;
-    p.eta_ms = p.eta_known ? bytes_left / p.bytes_per_s * 1000 : 0;
-    return p;
+    r.eta_known = bytes_left > 0 && r.bytes_per_s >= MAIL_ETA_BYTES_PER_S_MIN;
+    r.eta_ms = r.eta_known ? bytes_left / r.bytes_per_s * 1000 : 0;
+    return r;
 }

@@ -1,6 +1,6 @@
-/* Adds up what a status view says of mail: how much each site holds alone, and how far the feeds
- * are with copying it. The leaders of the shards keep the counters, so no sum visits a user. The
- * node judges these sums (node/health/mail.h), and clusterctl shows them. Pure. */
+/* Adds up what a status view says of mail: how much each site and each store holds alone, and since
+ * when. The leaders of the shards keep the counters, so no sum visits a user. The node judges these
+ * sums (node/health/mail.h), and clusterctl shows them. Pure. */
 #ifndef MQ_PROTO_MAIL_SUMS_H
 #define MQ_PROTO_MAIL_SUMS_H
 
@@ -8,30 +8,34 @@
 
 #include "proto/api.pb-c.h"
 
-#define MAIL_SITES_MAX 64u
+#define MAIL_SUMS_MAX 128u /* sites, and stores; the last sum takes all further ones */
+/* A feed that sends less waits for something else than the link, so bytes do not tell the time. */
+#define MAIL_ETA_BYTES_PER_S_MIN 4096u
 
-struct mail_site {    /* the fields of mq.SiteHolding, over all shards */
-    const char *site; /* borrowed from the view; empty: stores that name no site */
-    uint64_t stores, unpositioned, complete_ms, sole_messages, sole_bytes;
+struct mail_sum { /* the fields of mq.SiteHolding, over all shards */
+    /* Borrowed from the view. site is empty for stores that name none. store is empty for the sum
+     * of several stores. */
+    const char *site, *store;
+    uint64_t stores, heard_ms, homes, sole_messages, sole_bytes;
+    uint64_t complete_ms; /* 0: some store has never reported all its mail */
+    uint64_t waiting_messages, waiting_bytes, waiting_ms, waiting_after_ms;
 };
 struct mail_sums {
     bool whole; /* the leader of every shard has reported; otherwise the sums are lower limits */
-    unsigned n;
-    struct mail_site sites[MAIL_SITES_MAX];
+    unsigned sites_n, stores_n;
+    struct mail_sum all, sites[MAIL_SUMS_MAX];
+    struct mail_sum stores[MAIL_SUMS_MAX]; /* only those with mailboxes */
 };
 void mail_sums_read(const Mq__StatusView *v, struct mail_sums *out_sums);
 
-/* What the feeds of a site, or of one of its stores, report of their copying. */
-struct copy_progress {
-    bool on;        /* all of them report, and copy */
-    bool under_way; /* some mail is on its way, or has just arrived */
-    bool compares;  /* the mail that is left may be old: this may be a first copy */
-    uint64_t users, behind_ms, bytes_per_s;
+/* How fast the feeds of a site, or of one of its stores, say that they send. */
+struct copy_rate {
+    uint64_t bytes_per_s;
     bool eta_known;
     uint64_t eta_ms;
 };
 /* store: NULL for all. */
-struct copy_progress mail_sums_progress(const Mq__StatusView *v, const char *site,
-                                        const char *store, uint64_t bytes_left);
+struct copy_rate mail_sums_rate(const Mq__StatusView *v, const char *site, const char *store,
+                                uint64_t bytes_left);
 
 #endif

@@ -356,6 +356,11 @@ void words_of_problem(const Mq__FeedProblem *t, struct words *out)
     fill(out->hint, sizeof(out->hint), row->hint, p, true);
 }
 
+enum severity problem_severity(uint32_t kind)
+{
+    return kind == PROBLEM_INBOX_REPLACED ? SEVERITY_RED : SEVERITY_YELLOW;
+}
+
 /* ---- states of nodes ---- */
 
 void words_of_replica(uint32_t state, uint32_t fetched_percent, const char *details,

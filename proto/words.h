@@ -13,6 +13,7 @@
 #include <stdbool.h>
 
 #include "base/sentence.h"
+#include "base/severity.h"
 #include "proto/api.pb-c.h"
 #include "proto/states.h"
 
@@ -83,6 +84,8 @@ struct words {
 };
 
 void words_of_problem(const Mq__FeedProblem *t, struct words *out);
+/* Red: users have lost mail at their home. Any other kind is yellow, also an unknown one. */
+enum severity problem_severity(uint32_t kind);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */
 /* "ok", "installing 41%", "refused: its log makes no sense". */

@@ -131,6 +131,22 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store);
 /* The store is neither the home nor the next home of this user any more. */
 void apply_home_end(struct apply *a, struct bytes user, uint32_t store);
 
+/* apply_waiting.c: the age of messages that wait for their copy. */
+
+struct waiting_rows { /* that one mailbox has in the index */
+    uint32_t owner;
+    uint8_t guid[MAILBOX_GUID_BYTES];
+    unsigned n;
+    struct waiting_row of[SLOTS_MAX];
+};
+void apply_waiting_count(struct waiting *w, uint32_t uid, uint64_t size, bool in);
+/* The mailbox has a new generation, in which so many messages wait. They keep the age. */
+void apply_waiting_restart(struct waiting *w, uint64_t messages, uint64_t bytes);
+/* apply_sums_take() and apply_sums_settle() call these. m NULL: the mailbox does not exist. */
+void apply_waiting_take(const struct mailbox_row *m, struct waiting_rows *out_r);
+void apply_waiting_settle(struct apply *a, const struct waiting_rows *before,
+                          struct mailbox_row *m);
+
 /* apply_store.c: the sites of stores, which store leads a mailbox, and sums. */
 
 #define LEAD_SILENT_MS (10u * 60 * 1000) /* without a command, and another store may lead */
@@ -163,6 +179,7 @@ bool apply_home_due(struct apply *a, uint32_t store, const struct owner_row *own
 struct store_sums {
     unsigned n;
     struct store_row of[SLOTS_MAX + 1]; /* what the mailbox adds to each; the first to the shard */
+    struct waiting_rows waiting;
 };
 /* Call apply_sums_take() before a command changes a mailbox (NULL: it does not exist), and
  * apply_sums_settle() afterwards. That also notes since when a store lacks messages. */

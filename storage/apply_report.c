@@ -507,6 +507,7 @@ static void recount_cursors(struct mailbox_row *m)
         c->bytes = c->sole_bytes = brought ? m->current.bytes : 0;
         c->diverged = c->deleted = c->missing_ms = c->mark_messages = 0;
         c->mark_uid = 0;
+        apply_waiting_restart(&c->waiting, c->messages, c->bytes);
         if (!mailbox_cursor_live(m, c)) {
             mailbox_cursor_remove(m, c->slot);
         }

@@ -192,6 +192,7 @@ void apply_lead_pass(struct mailbox_row *m, uint32_t home)
 void apply_sums_take(const struct mailbox_row *m, struct store_sums *out_s)
 {
     out_s->n = 0;
+    apply_waiting_take(m, &out_s->waiting);
     if (m == NULL || m->current.number == 0) {
         return;
     }
@@ -210,6 +211,8 @@ void apply_sums_take(const struct mailbox_row *m, struct store_sums *out_s)
             .bytes = c->bytes,
             .sole_messages = c->sole_messages,
             .sole_bytes = c->sole_bytes,
+            .waiting_messages = c->waiting.messages,
+            .waiting_bytes = c->waiting.bytes,
             .missing_messages = live ? m->current.messages - c->messages : 0,
             .missing_bytes = live ? m->current.bytes - c->bytes : 0,
             .diverged = c->diverged,
@@ -255,6 +258,8 @@ static void settle(struct apply *a, const struct store_sums *sums, bool in)
         add(&s->bytes, x->bytes, in);
         add(&s->sole_messages, x->sole_messages, in);
         add(&s->sole_bytes, x->sole_bytes, in);
+        add(&s->waiting_messages, x->waiting_messages, in);
+        add(&s->waiting_bytes, x->waiting_bytes, in);
         add(&s->missing_messages, x->missing_messages, in);
         add(&s->missing_bytes, x->missing_bytes, in);
         add(&s->diverged, x->diverged, in);
@@ -267,6 +272,7 @@ static void settle(struct apply *a, const struct store_sums *sums, bool in)
 void apply_sums_settle(struct apply *a, const struct store_sums *before, struct mailbox_row *m)
 {
     struct store_sums after;
+    apply_waiting_settle(a, &before->waiting, m);
     apply_sums_take(m, &after);
     if (before->n == after.n && memcmp(before->of, after.of, after.n * sizeof(after.of[0])) == 0) {
         return;
@@ -329,5 +335,8 @@ void apply_marks_count(struct apply *a, struct mailbox_row *m, const struct gene
     if (sole != NULL) {
         add(&sole->sole_messages, 1, in);
         add(&sole->sole_bytes, row->size, in);
+    }
+    if (sole != NULL && !row->held) {
+        apply_waiting_count(&sole->waiting, uid, row->size, in);
     }
 }

@@ -26,6 +26,23 @@ enum loss_after {
 
 /* ---- stores ---- */
 
+static struct waiting_since oldest_waiting(struct query *q, uint32_t store)
+{
+    struct env_cursor *rows;
+    struct bytes key;
+    struct bytes value;
+    struct waiting_since since = {0};
+    struct key from = key_waiting_first(store);
+    enum status s = env_cursor_open(q->txn, TABLE_STORE, &rows);
+    if (s == OK) {
+        s = env_cursor_seek(rows, key_bytes(&from), &key, &value);
+        since = s == OK ? key_waiting_since(key, store) : since;
+        env_cursor_close(rows);
+    }
+    query_fail(q, s == STATUS_NOT_FOUND ? OK : s);
+    return since;
+}
+
 static Mq__StoreSums *make_sums(struct query *q, const struct store_row *row)
 {
     Mq__StoreSums *s = query_alloc(q, sizeof(*s));
@@ -44,6 +61,13 @@ static Mq__StoreSums *make_sums(struct query *q, const struct store_row *row)
     s->bytes = row->bytes;
     s->sole_messages = row->sole_messages;
     s->sole_bytes = row->sole_bytes;
+    s->waiting_messages = row->waiting_messages;
+    s->waiting_bytes = row->waiting_bytes;
+    if (row->waiting_messages > 0) {
+        struct waiting_since oldest = oldest_waiting(q, row->number);
+        s->waiting_ms = oldest.recorded_ms;
+        s->waiting_after_ms = oldest.complete_ms;
+    }
     s->missing_messages = row->missing_messages;
     s->missing_bytes = row->missing_bytes;
     s->diverged = row->diverged;
@@ -378,24 +402,10 @@ static void each_box(struct loss *l, uint32_t owner, bool behind, loss_each *eac
     query_fail(q, s == STATUS_NOT_FOUND ? OK : s);
 }
 
-/* Since when do stores elsewhere lack messages of this mailbox? */
-static void note_missing(struct loss *l, const struct mailbox_row *m, const struct slots *slots)
-{
-    uint64_t *since_ms = &l->q->result.loss_missing_ms;
-    for (unsigned i = 0; slots->here != 0 && i < m->cursor_count; i++) {
-        const struct cursor_row *c = &m->cursors[i];
-        bool elsewhere = (slots->elsewhere & (1u << c->slot)) != 0;
-        if (elsewhere && c->missing_ms != 0 && (*since_ms == 0 || c->missing_ms < *since_ms)) {
-            *since_ms = c->missing_ms;
-        }
-    }
-}
-
 static void count_box(struct loss *l, const struct mailbox_row *m, void *arg)
 {
     Mq__LossUser *u = arg;
     struct slots slots = slots_of(l, m);
-    note_missing(l, m, &slots);
     u->mailboxes += slots.here != 0 || slots.elsewhere != 0;
     u->mailboxes_lost += slots.here != 0 && slots.elsewhere == 0;
 }

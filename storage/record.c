@@ -107,6 +107,37 @@ struct key key_store_free(uint32_t number)
     return k;
 }
 
+#define WAITING_KEY_BYTES (26u + MAILBOX_GUID_BYTES)
+
+struct key key_waiting_first(uint32_t store)
+{
+    struct key k = key_store_number(store);
+    k.data[0] = '<';
+    return k;
+}
+
+struct key key_waiting(const struct waiting_row *r, uint32_t owner,
+                       const uint8_t guid[MAILBOX_GUID_BYTES])
+{
+    struct key k = key_waiting_first(r->store);
+    put_be64(k.data + 5, r->since.recorded_ms);
+    put_be64(k.data + 13, r->since.complete_ms);
+    put_be32(k.data + 21, owner);
+    k.data[25] = r->slot;
+    memcpy(k.data + 26, guid, MAILBOX_GUID_BYTES);
+    k.size = WAITING_KEY_BYTES;
+    return k;
+}
+
+struct waiting_since key_waiting_since(struct bytes key, uint32_t store)
+{
+    struct key first = key_waiting_first(store);
+    if (key.size != WAITING_KEY_BYTES || memcmp(key.data, first.data, first.size) != 0) {
+        return (struct waiting_since){0};
+    }
+    return (struct waiting_since){get_be64(key.data + 5), get_be64(key.data + 13)};
+}
+
 struct key key_allowance(uint8_t table, uint32_t owner, uint64_t taker)
 {
     struct key k = {.data = {table}, .size = 13};
@@ -562,6 +593,36 @@ static void read_generation(struct eye *e, struct generation *g)
     g->tombstones_due = r8(e) != 0;
 }
 
+static void write_waiting(struct pen *p, const struct waiting *w)
+{
+    w64(p, w->messages);
+    if (w->messages == 0) {
+        return;
+    }
+    w64(p, w->bytes);
+    w64(p, w->old_messages);
+    w32(p, w->new_uid);
+    w64(p, w->oldest.recorded_ms);
+    w64(p, w->oldest.complete_ms);
+    w64(p, w->next.recorded_ms);
+    w64(p, w->next.complete_ms);
+}
+
+static void read_waiting(struct eye *e, struct waiting *w)
+{
+    *w = (struct waiting){.messages = r64(e)};
+    if (w->messages == 0) {
+        return;
+    }
+    w->bytes = r64(e);
+    w->old_messages = r64(e);
+    w->new_uid = r32(e);
+    w->oldest.recorded_ms = r64(e);
+    w->oldest.complete_ms = r64(e);
+    w->next.recorded_ms = r64(e);
+    w->next.complete_ms = r64(e);
+}
+
 static void write_cursor(struct pen *p, const struct cursor_row *c)
 {
     w32(p, c->store);
@@ -584,6 +645,7 @@ static void write_cursor(struct pen *p, const struct cursor_row *c)
     w32(p, c->mark_uid);
     w64(p, c->mark_ms);
     w64(p, c->mark_messages);
+    write_waiting(p, &c->waiting);
 }
 
 static void read_cursor(struct eye *e, struct cursor_row *c)
@@ -611,6 +673,7 @@ static void read_cursor(struct eye *e, struct cursor_row *c)
     c->mark_uid = r32(e);
     c->mark_ms = r64(e);
     c->mark_messages = r64(e);
+    read_waiting(e, &c->waiting);
     if (c->slot >= SLOTS_MAX) {
         e->bad = true;
     }
@@ -735,6 +798,8 @@ size_t store_row_encode(const struct store_row *r, uint8_t *out)
     w64(&p, r->bytes);
     w64(&p, r->sole_messages);
     w64(&p, r->sole_bytes);
+    w64(&p, r->waiting_messages);
+    w64(&p, r->waiting_bytes);
     w64(&p, r->missing_messages);
     w64(&p, r->missing_bytes);
     w64(&p, r->diverged);
@@ -764,6 +829,8 @@ enum status store_row_decode(uint32_t number, struct bytes b, struct store_row *
     out_r->bytes = r64(&e);
     out_r->sole_messages = r64(&e);
     out_r->sole_bytes = r64(&e);
+    out_r->waiting_messages = r64(&e);
+    out_r->waiting_bytes = r64(&e);
     out_r->missing_messages = r64(&e);
     out_r->missing_bytes = r64(&e);
     out_r->diverged = r64(&e);

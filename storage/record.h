@@ -10,7 +10,8 @@
  *   store       four for each store (name -> number, number -> name, number -> state and sums,
  *               number -> name of its copy), one for each site, one for the sums of the shard; <=
  *               STORES_MAX stores. `store forget` and ticks remove them, and leave a row that says
- *               that the number is free
+ *               that the number is free. Also one for each cursor of a mailbox whose messages wait
+ *               for their copy (apply_waiting.c); removed with the last of these
  *   lease       one for each (user, store); removed by release or tick
  *   mailbox     one for each (user, GUID), with the cursors of <= SLOTS_MAX stores inside;
  *               <= MAILBOXES_PER_USER_MAX for a user; removed by a report `deleted`, or by `held
@@ -218,6 +219,8 @@ struct store_row {
     /* How many of these messages no other place holds. Only one store of a place has the count. */
     uint64_t sole_messages;
     uint64_t sole_bytes;
+    uint64_t waiting_messages; /* the same, without held deletions (apply_waiting.c) */
+    uint64_t waiting_bytes;
     uint64_t missing_messages; /* that others hold in its mailboxes and it does not */
     uint64_t missing_bytes;
     uint64_t diverged;       /* UIDs under which it has another message than the record */
@@ -253,6 +256,28 @@ struct generation {
     uint64_t horizon;
     bool tombstones_due; /* an expiry row stands for them */
 };
+struct waiting_since {
+    uint64_t recorded_ms; /* when the record learned of the message; 0: there is none */
+    uint64_t complete_ms; /* of its store at that time, so the message came later; 0: not known */
+};
+/* The messages of a cursor that wait for their copy (apply_waiting.c). */
+struct waiting {
+    uint64_t messages, bytes;
+    uint64_t old_messages; /* those below new_uid */
+    uint32_t new_uid;
+    struct waiting_since oldest, next; /* of the old messages, and of the others */
+};
+/* A row of their index. It has no value: the key has all of this, and names the mailbox. */
+struct waiting_row {
+    uint32_t store;
+    uint8_t slot;
+    struct waiting_since since;
+};
+struct key key_waiting(const struct waiting_row *r, uint32_t owner,
+                       const uint8_t guid[MAILBOX_GUID_BYTES]);
+struct key key_waiting_first(uint32_t store); /* no row of this store comes before it */
+/* All zero when this is not the key of such a row of this store. */
+struct waiting_since key_waiting_since(struct bytes key, uint32_t store);
 struct cursor_row {
     uint32_t store;
     uint8_t slot;
@@ -278,6 +303,7 @@ struct cursor_row {
      * below this UID, which came before this time, it still lacks. */
     uint32_t mark_uid;
     uint64_t mark_ms, mark_messages;
+    struct waiting waiting;
 };
 struct mailbox_row {
     uint32_t owner;

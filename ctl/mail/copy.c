@@ -13,6 +13,7 @@
 #include "ctl/mail/home.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/store.h"
+#include "proto/record_age.h"
 
 #define SETTING_KEY "copy.to"
 
@@ -35,7 +36,7 @@ static void name_store(struct pair *p, unsigned i, const struct cluster_view *v,
     snprintf(p->names[i], sizeof(p->names[i]), "%.*s", (int)n, store);
     snprintf(p->of[i].name, sizeof(p->of[i].name), "%s", text_name(p->names[i], shown));
     p->addresses[i] = store[n] == '@' ? store + n + 1 : NULL;
-    const Mq__FeedView *f = cluster_view_feed(v, p->names[i]);
+    const Mq__FeedView *f = record_feed(v->said, p->names[i]);
     p->feeds[i] = f != NULL ? f->status : NULL;
     bool known = f != NULL && !f->silent && f->status->facts != NULL &&
                  store_facts_decode(f->status->facts, &p->of[i].facts) &&
@@ -52,7 +53,7 @@ static unsigned propose(struct pair *p, unsigned named, const struct cluster_vie
         const Mq__FeedStatus *f = v->said->feeds[i]->status;
         bool same_site =
             named > 0 && p->feeds[0] != NULL && strcmp(p->feeds[0]->site, f->site) == 0;
-        if (cluster_view_feed(v, f->store)->status == f && !same_site &&
+        if (record_feed(v->said, f->store)->status == f && !same_site &&
             (!unpaired || f->copy_to[0] == '\0') && n++ < 2) {
             name_store(p, n - 1, v, f->store);
         }
@@ -245,9 +246,12 @@ static enum status pair_make(struct plan *plan, void *arg)
                           "copy. Name a store of another site");
     }
     for (unsigned i = 0; i < 2; i++) {
-        screen_line(plan->s, "  %s sends %s (%s) to %s", p->of[i].name,
-                    COUNT(p->sums[i].sole_messages, "message", "messages"),
-                    size_format(p->sums[i].sole_bytes, size), to[i]);
+        const struct store_sum *x = &p->sums[i];
+        bool old =
+            record_age_of(plan->c->view->said, p->names[i], x->complete_ms).state != RECORD_FRESH;
+        screen_line(plan->s, "  %s sends %s message%s (%s) to %s", p->of[i].name,
+                    COUNT_IF_KNOWN(x->sole_messages, old), x->sole_messages == 1 ? "" : "s",
+                    old && x->sole_messages == 0 ? "?" : size_format(x->sole_bytes, size), to[i]);
     }
     bool safe = copy_check_pair(&p->of[0], &p->of[1], plan->s) == 0;
     plan_check(plan, "copy_check", safe, "no finding of copy check forbids the pair");

@@ -1,5 +1,5 @@
 /* clusterctl copy status: how much mail of each store is not copied yet, and when it will be. The
- * amounts come from the record, the rates from the feeds. */
+ * amounts and ages come from the record, the rates from the feeds. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -8,6 +8,7 @@
 #include "ctl/cluster/status.h"
 #include "ctl/mail/store.h"
 #include "proto/mail_sums.h"
+#include "proto/record_age.h"
 #include "proto/words.h"
 
 #define REPAIRS_SHOWN 10u
@@ -17,31 +18,54 @@ static const struct column columns[] = {{"STORE", "store", AS_IS},
                                         {"DONE", NULL, AS_IS},
                                         {"MESSAGES LEFT", "messages_left", AS_IS},
                                         {"SIZE", "bytes_left", AS_SIZE},
-                                        {"USERS", "users_left", AS_IS},
-                                        {"BEHIND", "behind_seconds", AS_SPAN | OR_DASH},
+                                        {"OLDEST", "behind_seconds", AS_SPAN},
+                                        {"AS OF", "age_seconds", AS_SPAN},
                                         {"RATE", NULL, AS_IS},
                                         {"ETA", "eta_seconds", AS_SPAN},
                                         {0}};
 
-static void show_store(const struct cluster_view *v, const struct store_sums *sums,
+/* Many small messages take longer than their bytes say, so the lower share counts. */
+static uint64_t done_percent(const struct store_sum *x)
+{
+    if (x->waiting_messages == 0 || x->messages == 0) {
+        return 100;
+    }
+    uint64_t messages = (x->messages - x->waiting_messages) * 100 / x->messages;
+    uint64_t bytes = x->bytes == 0 ? 100 : (x->bytes - x->waiting_bytes) * 100 / x->bytes;
+    return bytes < messages ? bytes : messages;
+}
+
+/* The copy may have lost mail since its last report. store: empty when there is no copy. */
+static bool copy_is_old(const Mq__StatusView *v, const struct store_sums *sums, const char *store)
+{
+    return store[0] != '\0' &&
+           record_age_of(v, store, store_sums_of(sums, store).complete_ms).state != RECORD_FRESH;
+}
+
+static void show_store(const Mq__StatusView *v, const struct store_sums *sums,
                        const Mq__FeedStatus *f, struct screen *s)
 {
     char text[SPAN_TEXT_SIZE];
     struct store_sum all = store_sums_of(sums, f->store);
-    struct copy_progress p = mail_sums_progress(v->said, f->site, f->store, all.sole_bytes);
-    screen_row(
-        s,
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "store", json_text(f->store),
-                  "to", json_text_or_null(f->copy_to), "bytes", json_count(all.bytes),
-                  "messages_left", json_count(all.sole_messages), "bytes_left",
-                  json_count(all.sole_bytes), "users_left", json_count(p.users), "behind_seconds",
-                  json_seconds(p.users > 0, p.behind_ms), "bytes_per_second",
-                  json_count(p.bytes_per_s), "eta_seconds", json_seconds(p.eta_known, p.eta_ms)));
+    struct copy_rate rate = mail_sums_rate(v, f->site, f->store, all.waiting_bytes);
+    struct record_age age = record_age_of(v, f->store, all.complete_ms);
+    bool waits = all.waiting_messages > 0;
+    bool old = age.state != RECORD_FRESH || (all.messages > 0 && copy_is_old(v, sums, f->copy_to));
+    screen_row(s, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:o}", "store",
+                            json_text(f->store), "to", json_text_or_null(f->copy_to), "bytes",
+                            json_count(all.bytes), "messages_left",
+                            json_count_or_null(waits || !old, all.waiting_messages), "bytes_left",
+                            json_count_or_null(waits || !old, all.waiting_bytes), "behind_seconds",
+                            json_seconds(waits, record_ms_since(v, all.waiting_ms)), "age_seconds",
+                            json_seconds(age.known, age.ms), "old", old, "bytes_per_second",
+                            json_count(rate.bytes_per_s), "eta_seconds",
+                            json_seconds(rate.eta_known, rate.eta_ms)));
     screen_cell(s, "COPIES TO", "%s", f->copy_to[0] != '\0' ? f->copy_to : "off");
-    screen_cell(s, "DONE", "%" PRIu64 "%%",
-                all.bytes == 0 ? 100 : (all.bytes - all.sole_bytes) * 100 / all.bytes);
-    screen_cell(s, "RATE", "%s/s", size_format(p.bytes_per_s, text));
-    if (all.sole_messages == 0) {
+    screen_cell(s, "DONE", old && !waits ? "?" : "%" PRIu64 "%%", done_percent(&all));
+    screen_cell(s, "MESSAGES LEFT", "%s", COUNT_IF_KNOWN(all.waiting_messages, old));
+    screen_cell(s, "RATE", "%s/s", size_format(rate.bytes_per_s, text));
+    if (!waits && !old) {
+        screen_cell(s, "OLDEST", "-");
         screen_cell(s, "ETA", "-");
     }
 }
@@ -70,8 +94,8 @@ static void show(const struct cluster_view *v, const struct store_sums *sums, st
     for (size_t i = 0; i < v->said->n_feeds; i++) {
         const Mq__FeedView *f = v->said->feeds[i];
         s->severity = severity_higher(s->severity, status_feed(v, i, s));
-        if (cluster_view_feed(v, f->status->store) == f) {
-            show_store(v, sums, f->status, s);
+        if (record_feed(v->said, f->status->store) == f) {
+            show_store(v->said, sums, f->status, s);
         }
     }
     if (repairs > REPAIRS_SHOWN) {

@@ -27,7 +27,7 @@ static json_t *feed_json(const Mq__FeedView *feed)
     }
     return json_pack(
         "{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, "
-        "s:b, s:o, s:o, s:o}",
+        "s:b, s:o}",
         "host", json_text(f->host), "site", json_text(f->site), "store", json_text(f->store),
         "version", json_text(f->version), "node", json_text(feed->node), "age_seconds",
         json_seconds(true, feed->age_ms), "silent", feed->silent, "stopped", f->stopping, "started",
@@ -37,8 +37,7 @@ static json_t *feed_json(const Mq__FeedView *feed)
         json_seconds(f->sweep_end_ms != 0, f->sweep_took_ms), "sweep_interval_seconds",
         json_seconds(true, f->sweep_interval_ms), "pending_since", json_time(f->pending_since_ms),
         "problems", problems, "more_problems", f->more_problems, "copy_to",
-        json_text_or_null(f->copy_to), "copy_waiting", json_count(f->copy_waiting), "copy_since",
-        json_time(f->copy_since_ms));
+        json_text_or_null(f->copy_to));
 }
 
 static const char *ago(uint64_t at_ms, uint64_t now_ms, char span[SPAN_TEXT_SIZE])
@@ -136,13 +135,8 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
     }
     if (f->copy_to[0] == '\0') {
         screen_line(s, "  its mail is not copied");
-    } else if (f->copy_waiting > 0) {
-        screen_line(
-            s, "  copies its mail to store %s: %s mail that is not copied yet, the oldest for %s",
-            f->copy_to, COUNT(f->copy_waiting, "user has", "users have"),
-            ago(f->copy_since_ms, now_ms, a));
     } else {
-        screen_line(s, "  copies its mail to store %s: all that it knows is copied", f->copy_to);
+        screen_line(s, "  copies its mail to store %s", f->copy_to);
     }
     for (size_t i = 0; i < f->n_problems; i++) {
         const Mq__FeedProblem *t = f->problems[i];

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "ctl/cli/commands.h"
 #include "ctl/client/page.h"
+#include "ctl/mail/store_age.h"
 #include "proto/words.h"
 
 static struct holding *holding_of(struct subject *u, const char *store)
@@ -85,6 +86,12 @@ struct holding home_holding(const struct subject *u, const char *store)
     return (struct holding){0};
 }
 
+bool home_counts_are_old(const struct store_ages *ages, const struct subject *u, const char *store)
+{
+    return store_age(ages, store).state != RECORD_FRESH ||
+           (u->home[0] != '\0' && store_age(ages, u->home).state != RECORD_FRESH);
+}
+
 /* ---- show ---- */
 
 static const struct column show_columns[] = {{"STORE", "store", AS_IS},
@@ -95,14 +102,20 @@ static const struct column show_columns[] = {{"STORE", "store", AS_IS},
                                              {"DIFFER", "messages_diverged", AS_IS},
                                              {0}};
 
-static void show_holding(struct screen *s, const struct subject *u, const struct holding *x)
+static void show_holding(struct screen *s, const struct store_ages *ages, const struct subject *u,
+                         const struct holding *x)
 {
     char span[SPAN_TEXT_SIZE];
+    uint64_t lacks = u->messages - x->messages;
+    bool old = home_counts_are_old(ages, u, x->store);
+    store_age_show(ages, x->store, s);
     screen_row(
-        s, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "store", json_text(x->store), "mailboxes",
-                     json_count(x->mailboxes), "messages", json_count(x->messages),
-                     "messages_missing", json_count(u->messages - x->messages), "missing_since",
-                     json_time(x->missing_ms), "messages_diverged", json_count(x->diverged)));
+        s,
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "store", json_text(x->store), "mailboxes",
+                  json_count(x->mailboxes), "messages", json_count(x->messages), "messages_missing",
+                  json_count_or_null(!old || lacks > 0, lacks), "missing_since",
+                  json_time(x->missing_ms), "messages_diverged", json_count(x->diverged)));
+    screen_cell(s, "LACKS", "%s", COUNT_IF_KNOWN(lacks, old));
     if (x->missing_ms != 0) {
         screen_cell(s, "BEHIND", "%s",
                     age_format(clock_wall_ms(&clock_system), x->missing_ms, span));
@@ -124,14 +137,17 @@ static void fill(struct screen *s, const struct subject *u)
 enum status run_home_show(struct ctl *c)
 {
     struct subject u;
-    if (home_look(c, c->arguments.args[0], &u) != OK) {
+    struct store_ages ages;
+    if (store_ages_fetch(c, false, &ages) != OK || home_look(c, c->arguments.args[0], &u) != OK) {
+        store_ages_free(&ages);
         return c->error.status;
     }
     struct screen *s = ctl_screen(c, "home");
     screen_table(s, "stores", show_columns);
     for (unsigned i = 0; i < u.stores; i++) {
-        show_holding(s, &u, &u.of[i]);
+        show_holding(s, &ages, &u, &u.of[i]);
     }
+    store_ages_free(&ages);
     fill(s, &u);
     screen_summary(s,
                    u.home[0] != '\0'

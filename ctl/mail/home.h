@@ -4,6 +4,8 @@
 
 #include "ctl/client/ctl.h"
 
+struct store_ages;
+
 #define STORES_SHOWN 64u
 #define NAME_SIZE    256u
 
@@ -29,6 +31,8 @@ struct subject {
 enum status home_look(struct ctl *c, const char *user, struct subject *out_u);
 /* All zero if the store has nothing of the user. */
 struct holding home_holding(const struct subject *u, const char *store);
+/* Is it unknown what this store lacks now of the user's mail at the home? */
+bool home_counts_are_old(const struct store_ages *ages, const struct subject *u, const char *store);
 
 typedef enum status each_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard);
 

@@ -9,11 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
+#include "base/suggestion.h"
+#include "base/text.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
 #include "ctl/mail/mailbox.h"
-#include "ctl/mail/store.h"
+#include "ctl/mail/store_age.h"
 #include "proto/states.h"
 
 #define USERS_SHOWN 20u /* of more, `home set` shows those who would leave mail behind */
@@ -35,6 +36,9 @@ struct move {
     unsigned users_n;
     uint64_t lacks, messages;
     unsigned stay; /* users for whom nothing changes */
+    struct store_ages ages;
+    json_t *stores; /* the keys are the stores that the counts rest on; true: users leave it */
+    bool old;       /* some count is not known now */
 };
 
 static enum status add_user(struct move *m, const char *name)
@@ -64,14 +68,29 @@ static enum status add_home(void *arg, const Mq__Home *h, const Mq__LayoutShard 
 
 /* ---- the plan ---- */
 
-static void show_user(struct move *m, const struct holding *x, uint64_t lacks)
+/* Notes that the plan compares this store with the home of the user at hand. True: what the record
+ * knows of them is old. */
+static bool rests_on(struct move *m, const char *store)
+{
+    const char *home = m->user.home;
+    bool old = home_counts_are_old(&m->ages, &m->user, store);
+    if (home[0] != '\0') {
+        json_object_set_new(m->stores, home,
+                            json_boolean(m->to != NULL && strcmp(home, m->to) != 0));
+    }
+    json_object_set_new(m->stores, store, json_false());
+    m->old = m->old || old;
+    return old;
+}
+
+static void show_user(struct move *m, const struct holding *x, uint64_t lacks, bool old)
 {
     const struct subject *u = &m->user;
     screen_line(m->plan->s,
-                "  %s: home %s. %s lacks %" PRIu64 " of %" PRIu64 " messages and %" PRIu64
-                " of %" PRIu64 " mailboxes, and %s",
-                u->user, u->home[0] != '\0' ? u->home : "none", m->to, lacks, u->messages,
-                u->mailboxes - x->mailboxes, u->mailboxes,
+                "  %s: home %s. %s lacks %s of %" PRIu64 " messages and %" PRIu64 " of %" PRIu64
+                " mailboxes, and %s",
+                u->user, u->home[0] != '\0' ? u->home : "none", m->to, COUNT_IF_KNOWN(lacks, old),
+                u->messages, u->mailboxes - x->mailboxes, u->mailboxes,
                 COUNT(x->diverged, "message differs", "messages differ"));
 }
 
@@ -81,6 +100,7 @@ static void plan_user(struct move *m, unsigned i)
     const struct subject *u = &m->user;
     const struct holding to = home_holding(u, m->to), *x = &to;
     uint64_t lacks = u->messages - x->messages;
+    bool old = rests_on(m, m->to);
     m->users[i].generation = u->generation;
     m->stay += strcmp(u->home, m->to) == 0;
     m->lacks += lacks;
@@ -88,11 +108,12 @@ static void plan_user(struct move *m, unsigned i)
     plan_add_number(m->plan, u->generation);
     plan_add_number(m->plan, lacks);
     if (lacks > 0 || x->diverged > 0 || m->users_n <= USERS_SHOWN) {
-        show_user(m, x, lacks);
+        show_user(m, x, lacks, old);
     }
-    json_t *row = json_pack("{s:o, s:o, s:o, s:o}", "user", json_text(u->user), "home",
-                            json_text(u->home), "messages_missing", json_count(lacks),
-                            "messages_diverged", json_count(x->diverged));
+    json_t *row =
+        json_pack("{s:o, s:o, s:o, s:o}", "user", json_text(u->user), "home", json_text(u->home),
+                  "messages_missing", json_count_or_null(!old || lacks > 0, lacks),
+                  "messages_diverged", json_count(x->diverged));
     json_array_append_new(m->rows, row);
 }
 
@@ -136,6 +157,7 @@ static void plan_repair(struct move *m, unsigned i)
     uint64_t lacks = u->messages - copy.messages;
     uint64_t messages = m->repair == REPAIR_RESTORE ? copy.messages : copy.stranded;
     bool needless = store_is_copy(m) && (copy.mailboxes == 0 || messages + lacks == 0);
+    bool old = copy.mailboxes > 0 && rests_on(m, copy.store);
     m->known = m->known || copy.mailboxes > 0;
     if (why_not != NULL && !needless) {
         screen_line(m->plan->s, "  %s is left out: %s", u->user, why_not);
@@ -154,9 +176,9 @@ static void plan_repair(struct move *m, unsigned i)
         plan_add_number(m->plan, m->repair == REPAIR_SEED ? messages : 0);
     }
     if (i - m->stay < USERS_SHOWN) {
-        screen_line(m->plan->s, "  %s: home %s. The copy in %s has %s%s, and lacks %" PRIu64,
-                    u->user, u->home, copy.store, COUNT(messages, "message", "messages"),
-                    m->repair == REPAIR_RESTORE ? "" : " of its own", lacks);
+        screen_line(m->plan->s, "  %s: home %s. The copy in %s has %s%s, and lacks %s", u->user,
+                    u->home, copy.store, COUNT(messages, "message", "messages"),
+                    m->repair == REPAIR_RESTORE ? "" : " of its own", COUNT_IF_KNOWN(lacks, old));
     }
     json_array_append_new(
         m->rows,
@@ -186,23 +208,46 @@ static void repair_summary(const struct move *m, const char *prefix)
                    m->messages == 1 ? repairs[m->repair].message : repairs[m->repair].messages);
 }
 
-/* A store that has just returned reports its users one after the other. The order leaves out those
- * whose mail the record does not have yet, so the operator must know how old the facts are. */
-static enum status show_age(struct move *m, struct screen *s)
+/* In a planned move Dovecot runs, and only takes no logins and deliveries. So this only warns. */
+static void warn_of_living_home(const struct record_age *age, const char *store, struct screen *s)
 {
-    struct store_sums sums;
-    char span[SPAN_TEXT_SIZE];
-    enum status status = store_sums_fetch(m->c, false, &sums);
-    const struct store_sum store = store_sums_of(&sums, m->store);
-    store_sums_free(&sums);
-    screen_set(s, "reported_up_to", json_time(store.complete_ms));
-    if (store.complete_ms == 0) {
-        screen_line(s, "  %s has never reported all its mail. It may have more", m->store);
-    } else {
-        screen_line(s, "  %s last reported all its mail %s ago. Later mail may be missing here",
-                    m->store, store_behind(&store, clock_wall_ms(&clock_system), span));
+    char text[600], hint[400], names[2][TEXT_NAME_SIZE], span[SPAN_TEXT_SIZE];
+    text_format(text, sizeof(text),
+                "the old host is not off: the feed on %s reported %s ago, and its Dovecot answers. "
+                "Mail that reaches store %s after its last report is not counted here, and may "
+                "stay behind",
+                text_name(age->feed->status->host, names[0]), span_format(age->feed->age_ms, span),
+                text_name(store, names[1]));
+    text_format(hint, sizeof(hint),
+                "end logins and deliveries there, and wait for a plan with a later report. After "
+                "the move, clusterctl store rejoin %s --plan brings home what stayed behind",
+                text_word(store, "STORE"));
+    screen_message(s, "OLD_HOST_RUNS", SEVERITY_YELLOW, store, text, hint);
+}
+
+/* A store that has just returned reports its users one after the other. The order leaves out those
+ * whose mail the record does not have yet, so the operator must know how old the facts are. Returns
+ * the highest age. */
+static uint64_t show_ages(struct move *m, struct screen *s)
+{
+    const char *store;
+    json_t *left;
+    uint64_t ms = 0;
+    if (store_is_copy(m)) {
+        screen_set(s, "reported_up_to",
+                   json_time(store_sums_of(&m->ages.sums, m->store).complete_ms));
+        json_object_set_new(m->stores, m->store, json_false());
     }
-    return status;
+    json_object_foreach(m->stores, store, left)
+    {
+        struct record_age age = store_age(&m->ages, store);
+        store_age_show(&m->ages, store, s);
+        ms = age.ms > ms ? age.ms : ms;
+        if (json_is_true(left) && age.state <= RECORD_LATE && age.feed != NULL) {
+            warn_of_living_home(&age, store, s);
+        }
+    }
+    return ms;
 }
 
 static enum status describe_repair(struct move *m, struct screen *s)
@@ -216,11 +261,15 @@ static enum status describe_repair(struct move *m, struct screen *s)
                 : "none of these users has a copy. clusterctl home list names the users of each "
                   "store");
     }
+    (void)show_ages(m, s);
     screen_set(s, "messages", json_count(m->messages));
     screen_set(s, "messages_missing", json_count(m->lacks));
     m->plan->needless = m->stay == m->users_n;
     if (m->plan->needless) {
-        screen_summary(s, "there is nothing to %s", repairs[m->repair].command);
+        screen_summary(s,
+                       m->old ? "the record knows of nothing to %s, but its facts are old"
+                              : "there is nothing to %s",
+                       repairs[m->repair].command);
     } else {
         repair_summary(m, "");
         screen_note(s, "%s", repairs[m->repair].note);
@@ -230,9 +279,19 @@ static enum status describe_repair(struct move *m, struct screen *s)
 
 static enum status describe_move(struct move *m, struct screen *s)
 {
+    char span[SPAN_TEXT_SIZE];
+    uint64_t age_ms = show_ages(m, s);
     screen_set(s, "to", json_text(m->to));
-    screen_summary(s, "%s becomes the home of %u users, and lacks %" PRIu64 " of their messages",
-                   m->to, m->users_n, m->lacks);
+    screen_set(s, "messages_missing", json_count_or_null(!m->old || m->lacks > 0, m->lacks));
+    m->plan->needless = m->users_n == 0;
+    if (m->plan->needless) {
+        screen_summary(s, "no user has the home %s, so there is nothing to move", m->store);
+        return OK;
+    }
+    screen_summary(s, "%s becomes the home of %s, and lacks %s of their messages%s%s%s", m->to,
+                   COUNT(m->users_n, "user", "users"), COUNT_IF_KNOWN(m->lacks, m->old),
+                   m->old ? "" : " as of ", m->old ? "" : span_format(age_ms, span),
+                   m->old ? "" : " ago");
     screen_note(s, "undo: the same command with the old home behind --to");
     if (m->c->arguments.options.old_host == NULL) {
         screen_note(s,
@@ -242,11 +301,28 @@ static enum status describe_move(struct move *m, struct screen *s)
     return OK;
 }
 
+/* store: may be NULL. */
+static enum status check_store(const struct move *m, const char *store)
+{
+    struct suggestion near;
+    if (store == NULL || store_sums_have(&m->ages.sums, store)) {
+        return OK;
+    }
+    suggestion_init(&near, store);
+    for (unsigned i = 0; i < m->ages.sums.n; i++) {
+        suggestion_offer(&near, m->ages.sums.of[i].store);
+    }
+    return ctl_refuse(m->c, STATUS_NOT_FOUND, "there is no mail store %s%s", store,
+                      suggestion_text(&near, "; clusterctl store list names them"));
+}
+
 static enum status make(struct plan *p, void *arg)
 {
     struct move *m = arg;
     struct ctl *c = m->c;
-    enum status s = OK;
+    enum status s = store_ages_fetch(c, false, &m->ages);
+    s = s == OK ? check_store(m, m->store) : s;
+    s = s == OK ? check_store(m, m->to) : s;
     m->plan = p;
     m->rows = json_array();
     screen_set(p->s, "users", m->rows);
@@ -255,11 +331,8 @@ static enum status make(struct plan *p, void *arg)
         s = add_user(m, c->arguments.args[i]);
         plan_add_text(p, c->arguments.args[i]);
     }
-    if (m->store != NULL) {
+    if (s == OK && m->store != NULL) {
         s = homes_each(c, store_is_copy(m) ? NULL : m->store, add_home, m);
-    }
-    if (s == OK && store_is_copy(m)) { /* first: the users are at least as fresh as this says */
-        s = show_age(m, p->s);
     }
     for (unsigned i = 0; s == OK && i < m->users_n; i++) {
         s = home_look(c, m->users[i].name, &m->user);
@@ -317,11 +390,14 @@ static enum status apply(struct plan *p, void *arg)
 static enum status run(struct ctl *c, enum repair repair, const char *store, const char *kind)
 {
     struct move m = {.c = c, .repair = repair, .store = store, .to = c->arguments.options.to};
+    m.stores = json_object();
     enum status s = plan_run(c, &(struct plan_ops){kind, make, apply}, &m);
     while (m.users_n > 0) {
         free(m.users[--m.users_n].name);
     }
     free(m.users);
+    json_decref(m.stores);
+    store_ages_free(&m.ages);
     return s;
 }
 

@@ -15,6 +15,7 @@
 #include "ctl/cli/commands.h"
 #include "ctl/client/page.h"
 #include "ctl/mail/store.h"
+#include "proto/record_age.h"
 
 #define ROWS_SHOWN_TABLE 200u
 #define ROWS_SHOWN_ALL   1000000u
@@ -149,10 +150,6 @@ static enum status read_shard(struct ctl *c, const Mq__LayoutShard *shard, void 
             take_box(r, p.page->loss_mailboxes[i]);
         }
         r->unreported += p.page->loss_unreported;
-        if (p.page->loss_missing_ms != 0 &&
-            (r->missing_ms == 0 || p.page->loss_missing_ms < r->missing_ms)) {
-            r->missing_ms = p.page->loss_missing_ms;
-        }
     }
     return pages_end(&p) == OK ? report_queues(r) : p.status;
 }
@@ -215,16 +212,22 @@ static void show_limits(struct report *r, const struct store_sums *sums)
     }
 }
 
-static void show_lag(struct report *r)
+static void show_lag(struct report *r, const struct store_sums *sums)
 {
     char span[SPAN_TEXT_SIZE];
-    uint64_t behind_ms = r->now_ms > r->missing_ms ? r->now_ms - r->missing_ms : 0;
-    if (r->missing_ms != 0) {
+    uint64_t since_ms = r->now_ms;
+    for (unsigned i = 0; i < sums->n; i++) {
+        const struct store_sum *x = &sums->of[i];
+        bool waits = there(r, x) && x->waiting_messages > 0;
+        since_ms = waits && x->waiting_ms < since_ms ? x->waiting_ms : since_ms;
+    }
+    uint64_t behind_ms = r->now_ms - since_ms;
+    if (behind_ms > 0) {
         screen_line(r->s, "copies at other sites have lacked messages for %s",
                     span_format(behind_ms, span));
     }
     screen_set(r->s, "copies_behind_seconds",
-               json_seconds(true, r->missing_ms != 0 ? behind_ms : 0));
+               json_seconds(behind_ms > 0 || r->facts.stores_old == 0, behind_ms));
 }
 
 /* The site's stores first. */
@@ -253,7 +256,7 @@ static void show_windows(struct report *r, const struct store_sums *sums)
     if (r->unreported > 0) {
         screen_line(r->s, "users that no site has ever reported: %" PRIu64, r->unreported);
     }
-    show_lag(r);
+    show_lag(r, sums);
     report_queues_show(r);
     screen_set(r->s, "windows", windows);
     show_limits(r, sums);
@@ -262,6 +265,19 @@ static void show_windows(struct report *r, const struct store_sums *sums)
 void report_window(struct report *r, uint64_t window_ms)
 {
     r->facts.window_ms = window_ms > r->facts.window_ms ? window_ms : r->facts.window_ms;
+}
+
+/* Counts the stores whose mail may have changed without the record knowing it. */
+static void count_old_stores(struct report *r, const struct store_sums *sums)
+{
+    const Mq__StatusView *v = r->feeds->status;
+    for (unsigned i = 0; i < sums->n; i++) {
+        const struct store_sum *x = &sums->of[i];
+        if (there(r, x) ? x->mailboxes > 0 : x->messages > 0) {
+            r->facts.stores_old +=
+                v == NULL || record_age_of(v, x->store, x->complete_ms).state != RECORD_FRESH;
+        }
+    }
 }
 
 /* Collects the facts of the stores at the site. Stores with copies elsewhere count too, because
@@ -309,9 +325,49 @@ static unsigned show_proof(struct report *r)
     return gaps;
 }
 
-static void show_totals(struct report *r, const struct store_sums *sums)
+/* held: how many messages the stores of the site have. */
+static void summarize(struct report *r, unsigned gaps, uint64_t held)
 {
     char size[SPAN_TEXT_SIZE], span[SPAN_TEXT_SIZE];
+    const struct proof_facts *f = &r->facts;
+    bool old = f->stores_old > 0;
+    const char *age = old && f->stores_unpositioned > 0 ? "?" : span_format(f->window_ms, span);
+    if (f->stores == 0 && r->queued == 0) {
+        screen_summary(
+            r->s,
+            "If %s burned down now: the loss is not known, because no mail store there has "
+            "reported anything",
+            r->site);
+    } else if (f->nothing && old) {
+        screen_summary(r->s,
+                       "If %s burned down now: ? messages would be lost. The record knows of none, "
+                       "but its facts are %s old",
+                       r->site, age);
+    } else if (f->nothing) {
+        screen_summary(
+            r->s,
+            "If %s burned down now: nothing%s would be lost, as of %s ago. Each of the %" PRIu64
+            " messages in its stores is at another site too",
+            r->site, gaps == 0 ? "" : " that is known", age, held);
+    } else {
+        screen_summary(
+            r->s,
+            "If %s burned down now: %s%s (%s) would be lost, with %s and %s, and %s, as of %s ago",
+            r->site, old ? "at least " : "", COUNT(r->messages, "message", "messages"),
+            size_format(r->bytes, size), COUNT(r->mailboxes, "whole mailbox", "whole mailboxes"),
+            COUNT(r->users, "user", "users"), COUNT(r->queued, "queued message", "queued messages"),
+            age);
+    }
+    if (r->unplaced_messages > 0) {
+        size_t n = strlen(r->s->summary);
+        snprintf(r->s->summary + n, sizeof(r->s->summary) - n,
+                 "; %s not counted, because the site of the host is not known",
+                 COUNT(r->unplaced_messages, "queued message is", "queued messages are"));
+    }
+}
+
+static void show_totals(struct report *r, const struct store_sums *sums)
+{
     bool nothing = r->users == 0 && r->mailboxes == 0 && r->messages == 0 && r->queued == 0;
     uint64_t held = store_facts(r, sums);
     struct proof_facts *f = &r->facts;
@@ -322,32 +378,7 @@ static void show_totals(struct report *r, const struct store_sums *sums)
     f->queues_without_site = r->unplaced;
     f->feeds_with_problems = report_feeds_with_problems(r);
     unsigned gaps = show_proof(r);
-    if (f->stores == 0 && r->queued == 0) {
-        screen_summary(
-            r->s,
-            "If %s burned down now: the loss is not known, because no mail store there has "
-            "reported anything",
-            r->site);
-    } else if (nothing) {
-        screen_summary(
-            r->s,
-            "If %s burned down now: nothing%s would be lost, as of %s ago. Each of the %" PRIu64
-            " messages in its stores is at another site too",
-            r->site, gaps == 0 ? "" : " that is known", span_format(f->window_ms, span), held);
-    } else {
-        screen_summary(r->s, "If %s burned down now: %s (%s) would be lost, with %s and %s, and %s",
-                       r->site, COUNT(r->messages, "message", "messages"),
-                       size_format(r->bytes, size),
-                       COUNT(r->mailboxes, "whole mailbox", "whole mailboxes"),
-                       COUNT(r->users, "user", "users"),
-                       COUNT(r->queued, "queued message", "queued messages"));
-    }
-    if (r->unplaced_messages > 0) {
-        size_t n = strlen(r->s->summary);
-        snprintf(r->s->summary + n, sizeof(r->s->summary) - n,
-                 "; %s not counted, because the site of the host is not known",
-                 COUNT(r->unplaced_messages, "queued message is", "queued messages are"));
-    }
+    summarize(r, gaps, held);
     if (r->rows > r->rows_max) {
         screen_note(r->s,
                     "%" PRIu64 " of %" PRIu64
@@ -414,6 +445,7 @@ enum status run_report_lost_site(struct ctl *c)
     screen_table(s, NULL, columns);
     enum status status = gather(&r, &sums);
     if (status == OK) {
+        count_old_stores(&r, &sums);
         show_windows(&r, &sums);
         show_totals(&r, &sums);
     }

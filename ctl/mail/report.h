@@ -12,7 +12,6 @@ struct report {
     const Mq__LayoutShard *shard; /* at hand */
     uint64_t now_ms, rows, rows_max;
     uint64_t users, mailboxes, messages, bytes, unreported;
-    uint64_t missing_ms; /* since when copies at other sites lack messages; 0: they lack none */
     json_t *json_users, *json_boxes, *json_box; /* json_box: borrowed, the last one */
     struct uuid box_guid;
     char box_user[256];

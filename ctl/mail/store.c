@@ -20,6 +20,9 @@ static enum status add(struct ctl *c, struct store_sums *s, const Mq__LayoutShar
                           .bytes = from->bytes,
                           .sole_messages = from->sole_messages,
                           .sole_bytes = from->sole_bytes,
+                          .waiting_messages = from->waiting_messages,
+                          .waiting_bytes = from->waiting_bytes,
+                          .waiting_ms = from->waiting_ms,
                           .missing_messages = from->missing_messages,
                           .missing_bytes = from->missing_bytes,
                           .diverged = from->diverged};
@@ -78,9 +81,25 @@ struct store_sum store_sums_of(const struct store_sums *s, const char *store)
             all.bytes += s->of[i].bytes;
             all.sole_messages += s->of[i].sole_messages;
             all.sole_bytes += s->of[i].sole_bytes;
+            if (s->of[i].waiting_messages > 0 &&
+                (all.waiting_messages == 0 || s->of[i].waiting_ms < all.waiting_ms)) {
+                all.waiting_ms = s->of[i].waiting_ms;
+            }
+            all.waiting_messages += s->of[i].waiting_messages;
+            all.waiting_bytes += s->of[i].waiting_bytes;
         }
     }
     return all;
+}
+
+bool store_sums_have(const struct store_sums *s, const char *store)
+{
+    for (unsigned i = 0; i < s->n; i++) {
+        if (strcmp(s->of[i].store, store) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void store_sums_free(struct store_sums *s)

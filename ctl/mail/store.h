@@ -12,6 +12,7 @@ struct store_sum {
         site[NAME_MAX_BYTES + 1]; /* site empty: not told */
     uint64_t complete_ms, heard_ms, mailboxes, messages, bytes, sole_messages, sole_bytes,
         missing_messages, missing_bytes, diverged;
+    uint64_t waiting_messages, waiting_bytes, waiting_ms;
 };
 struct store_sums {
     struct buffer list; /* holds `of` */
@@ -28,6 +29,7 @@ enum status store_sums_fetch(struct ctl *c, bool names, struct store_sums *out_s
 /* The mailboxes, messages and bytes of one store, over all shards. complete_ms is the earliest of
  * the shards in which the store has mailboxes; 0: unknown. */
 struct store_sum store_sums_of(const struct store_sums *s, const char *store);
+bool store_sums_have(const struct store_sums *s, const char *store);
 void store_sums_free(struct store_sums *s);
 json_t *store_sum_json(const struct store_sum *s, uint64_t now_ms);
 /* "1.20s" or "?". */

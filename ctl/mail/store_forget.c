@@ -13,21 +13,12 @@
 
 #define LOOK_MS 500
 
-static bool known(const struct store_sums *sums, const char *store)
-{
-    for (unsigned i = 0; i < sums->n; i++) {
-        if (strcmp(sums->of[i].store, store) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static enum status make(struct plan *p, void *arg)
 {
     struct store_sums *sums = arg;
     const char *store = p->name;
     struct suggestion near;
+    char span[SPAN_TEXT_SIZE];
     if (store_sums_fetch(p->c, true, sums) != OK) {
         return p->c->error.status;
     }
@@ -53,10 +44,13 @@ static enum status make(struct plan *p, void *arg)
     screen_summary(p->s, "%s: %s removed from the record, %" PRIu64 " of them %s at no other site",
                    store, COUNT(all.messages, "message is", "messages are"), all.sole_messages,
                    all.sole_messages == 1 ? "is" : "are");
+    screen_line(p->s, "  these counts are %s old. Later mail of this store is not known",
+                store_behind(&all, clock_wall_ms(&clock_system), span));
     text_format(p->undo, sizeof(p->undo), "start its feed, which reports everything again");
-    return known(sums, store) ? OK
-                              : ctl_refuse(p->c, STATUS_NOT_FOUND, "no shard knows a store %s%s",
-                                           store, suggestion_text(&near, ""));
+    return store_sums_have(sums, store)
+               ? OK
+               : ctl_refuse(p->c, STATUS_NOT_FOUND, "no shard knows a store %s%s", store,
+                            suggestion_text(&near, ""));
 }
 
 static enum status apply(struct plan *p, void *arg)
@@ -79,7 +73,7 @@ static enum status apply(struct plan *p, void *arg)
     while (s == OK && left && caller_now_ms() + LOOK_MS < c->deadline_at_ms) {
         store_sums_free(sums);
         s = store_sums_fetch(c, true, sums);
-        left = known(sums, body.store);
+        left = store_sums_have(sums, body.store);
         (void)poll(NULL, 0, left ? LOOK_MS : 0);
     }
     screen_summary(p->s,

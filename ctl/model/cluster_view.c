@@ -147,16 +147,3 @@ const struct view_replica *cluster_view_replica(const struct view_shard *s, unsi
     }
     return NULL;
 }
-
-const Mq__FeedView *cluster_view_feed(const struct cluster_view *v, const char *store)
-{
-    const Mq__FeedView *found = NULL;
-    for (size_t i = 0; i < v->said->n_feeds; i++) {
-        const Mq__FeedView *f = v->said->feeds[i];
-        if (strcmp(f->status->store, store) == 0 &&
-            (found == NULL || (!f->silent && f->status->facts != NULL))) {
-            found = f;
-        }
-    }
-    return found;
-}

@@ -74,7 +74,5 @@ void cluster_view_free(struct cluster_view *v);
 const struct view_shard *cluster_view_shard(const struct cluster_view *v, uint32_t shard);
 /* NULL when the node holds no replica. */
 const struct view_replica *cluster_view_replica(const struct view_shard *s, unsigned node);
-/* Of several hosts of a store, one that speaks and has looked at its Dovecot, else any; or NULL. */
-const Mq__FeedView *cluster_view_feed(const struct cluster_view *v, const char *store);
 
 #endif

@@ -25,6 +25,7 @@ static const struct {
      "the last complete report of a store or queue is more than 10 minutes old"},
     {PROOF_STORE_WITHOUT_SITE, "store-without-site", "the site of a store is not known"},
     {PROOF_DIVERGED, "diverged", "a store there has other messages under the UIDs of the record"},
+    {PROOF_STORE_OLD, "store-old", "the record does not know what a store has now"},
 };
 
 unsigned proof_gaps(const struct proof_facts *f)
@@ -40,7 +41,7 @@ unsigned proof_gaps(const struct proof_facts *f)
            (f->feeds_with_problems > 0 ? PROOF_FEED_PROBLEM : 0u) |
            (f->window_ms > PROOF_WINDOW_MS_MAX ? PROOF_WINDOW : 0u) |
            (f->stores_without_site > 0 ? PROOF_STORE_WITHOUT_SITE : 0u) |
-           (f->diverged > 0 ? PROOF_DIVERGED : 0u);
+           (f->diverged > 0 ? PROOF_DIVERGED : 0u) | (f->stores_old > 0 ? PROOF_STORE_OLD : 0u);
 }
 
 static unsigned place(unsigned gap)

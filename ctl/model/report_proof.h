@@ -24,12 +24,14 @@ enum proof_gap {
     PROOF_WINDOW = 1024,             /* too long ago */
     PROOF_STORE_WITHOUT_SITE = 2048, /* it may stand there, and counts as a copy elsewhere */
     PROOF_DIVERGED = 4096,           /* messages there that the record can't list */
+    PROOF_STORE_OLD = 8192, /* one that counts may have changed since (proto/record_age.h) */
 };
-#define PROOF_GAPS 13u
+#define PROOF_GAPS 14u
 
 struct proof_facts {
     bool nothing, local;
     unsigned stores, stores_unpositioned, stores_without_site; /* there; with copies, too */
+    unsigned stores_old;
     uint64_t diverged; /* messages there that have the UIDs of other messages */
     uint64_t users_unreported, queues, queues_unpositioned, queues_without_site;
     unsigned feeds_unheard, feeds_with_problems;

@@ -1,31 +1,55 @@
 #include "ctl/model/rpo.h"
 
-#include "proto/mail_sums.h"
+#include <string.h>
 
-static void site_show(const struct mail_sums *r, const struct mail_site *x, uint64_t now_ms,
+#include "proto/mail_sums.h"
+#include "proto/record_age.h"
+
+/* How much a site has alone also depends on what the stores elsewhere still have. */
+static bool counts_are_old(const Mq__StatusView *v, const struct mail_sums *r)
+{
+    bool old = !r->whole;
+    for (const struct mail_sum *x = r->stores; x < r->stores + r->stores_n; x++) {
+        old = old || record_age_of(v, x->store, x->complete_ms).state != RECORD_FRESH;
+    }
+    return old;
+}
+
+/* The earliest position of the site's stores that have mailboxes. 0: not known. */
+static uint64_t position_of(const struct mail_sums *r, const struct mail_sum *site)
+{
+    uint64_t ms = UINT64_MAX;
+    for (const struct mail_sum *x = r->stores; x < r->stores + r->stores_n; x++) {
+        ms = strcmp(x->site, site->site) == 0 && x->complete_ms < ms ? x->complete_ms : ms;
+    }
+    return !r->whole ? 0 : ms != UINT64_MAX ? ms : site->complete_ms;
+}
+
+static void site_show(const Mq__StatusView *v, const struct mail_sums *r, const struct mail_sum *x,
                       struct screen *s, json_t *sites)
 {
-    char behind[SPAN_TEXT_SIZE] = "perhaps", size[SPAN_TEXT_SIZE];
-    bool known = r->whole && x->unpositioned == 0 && x->complete_ms != 0;
-    uint64_t behind_ms = now_ms > x->complete_ms ? now_ms - x->complete_ms : 0;
-    if (known) {
+    char behind[SPAN_TEXT_SIZE] = "?", size[SPAN_TEXT_SIZE];
+    uint64_t complete_ms = position_of(r, x), behind_ms = record_ms_since(v, complete_ms);
+    bool old = counts_are_old(v, r), counted = r->whole && (!old || x->sole_messages > 0);
+    if (complete_ms != 0) {
         span_format(behind_ms, behind);
     }
     json_array_append_new(
-        sites,
-        json_pack("{s:o, s:I, s:I, s:o, s:o, s:o}", "site", json_text_or_null(x->site), "stores",
-                  (json_int_t)x->stores, "stores_without_position", (json_int_t)x->unpositioned,
-                  "records_behind_seconds", json_seconds(known, behind_ms), "messages_only_there",
-                  json_count_or_null(r->whole, x->sole_messages), "bytes_only_there",
-                  json_count_or_null(r->whole, x->sole_bytes)));
+        sites, json_pack("{s:o, s:I, s:o, s:o, s:o, s:b}", "site", json_text_or_null(x->site),
+                         "stores", (json_int_t)x->stores, "records_behind_seconds",
+                         json_seconds(complete_ms != 0, behind_ms), "messages_only_there",
+                         json_count_or_null(counted, x->sole_messages), "bytes_only_there",
+                         json_count_or_null(counted, x->sole_bytes), "old", old));
     const char *site = x->site[0] != '\0' ? x->site : "a store that names no site";
     if (!r->whole) {
         screen_line(s, "If %s burned down now: how many messages are only there is not known",
                     site);
     } else {
-        screen_line(s, "If %s burned down now: %s (%s) %s only there; the record is %s behind",
-                    site, COUNT(x->sole_messages, "message", "messages"),
-                    size_format(x->sole_bytes, size), x->sole_messages == 1 ? "is" : "are", behind);
+        screen_line(s, "If %s burned down now: %s %s (%s) %s only there; the record is %s behind",
+                    site, COUNT_IF_KNOWN(x->sole_messages, old),
+                    x->sole_messages == 1 ? "message" : "messages",
+                    counted ? size_format(x->sole_bytes, size) : "?",
+                    x->sole_messages == 1 ? "is" : "are", behind);
     }
 }
 
@@ -34,23 +58,25 @@ void rpo_show_lag(const struct cluster_view *v, struct screen *s)
     struct mail_sums r;
     json_t *rows = json_array();
     mail_sums_read(v->said, &r);
-    for (unsigned i = 0; i < r.n; i++) {
-        const struct mail_site *x = &r.sites[i];
-        struct copy_progress p = mail_sums_progress(v->said, x->site, NULL, x->sole_bytes);
+    bool old = counts_are_old(v->said, &r);
+    for (const struct mail_sum *x = r.sites; x < r.sites + r.sites_n; x++) {
+        struct copy_rate rate = mail_sums_rate(v->said, x->site, NULL, x->waiting_bytes);
         char size[SPAN_TEXT_SIZE], behind[SPAN_TEXT_SIZE], eta[SPAN_TEXT_SIZE];
-        if (x->sole_messages > 0) {
-            screen_note(s, "mail of %s: %s (%s) %s not copied; %s behind, ETA %s", x->site,
-                        COUNT(x->sole_messages, "message", "messages"),
-                        size_format(x->sole_bytes, size), x->sole_messages == 1 ? "is" : "are",
-                        p.under_way ? span_format(p.behind_ms, behind) : "?",
-                        p.eta_known ? span_format(p.eta_ms, eta) : "?");
+        uint64_t behind_ms = record_ms_since(v->said, x->waiting_ms);
+        bool waits = x->waiting_messages > 0, counted = r.whole && (!old || waits);
+        if (waits) {
+            screen_note(s, "mail of %s: %s%s (%s) %s not copied; %s behind, ETA %s", x->site,
+                        old ? "at least " : "", COUNT(x->waiting_messages, "message", "messages"),
+                        size_format(x->waiting_bytes, size),
+                        x->waiting_messages == 1 ? "is" : "are", span_format(behind_ms, behind),
+                        rate.eta_known ? span_format(rate.eta_ms, eta) : "?");
         }
         json_array_append_new(
             rows, json_pack("{s:o, s:o, s:o, s:o, s:o}", "site", json_text(x->site),
-                            "messages_left", json_count_or_null(r.whole, x->sole_messages),
-                            "bytes_left", json_count_or_null(r.whole, x->sole_bytes),
-                            "behind_seconds", json_seconds(p.under_way, p.behind_ms), "eta_seconds",
-                            json_seconds(p.eta_known, p.eta_ms)));
+                            "messages_left", json_count_or_null(counted, x->waiting_messages),
+                            "bytes_left", json_count_or_null(counted, x->waiting_bytes),
+                            "behind_seconds", json_seconds(waits, behind_ms), "eta_seconds",
+                            json_seconds(rate.eta_known, rate.eta_ms)));
     }
     screen_set(s, "mail", rows);
 }
@@ -60,8 +86,8 @@ void rpo_show(const struct cluster_view *v, struct screen *s)
     struct mail_sums r;
     json_t *sites = json_array();
     mail_sums_read(v->said, &r);
-    for (unsigned i = 0; i < r.n; i++) {
-        site_show(&r, &r.sites[i], v->as_of_ms, s, sites);
+    for (unsigned i = 0; i < r.sites_n; i++) {
+        site_show(v->said, &r, &r.sites[i], s, sites);
     }
     screen_set(s, "rpo", json_pack("{s:n, s:o}", "accepted_mail_protected", "sites", sites));
 }

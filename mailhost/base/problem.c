@@ -26,12 +26,53 @@ const struct problem *problem_find(const struct problems *t, enum problem_kind k
     return at < 0 ? NULL : &t->items[at];
 }
 
+static void take_out(struct problems *t, uint32_t at)
+{
+    memmove(&t->items[at], &t->items[at + 1], (t->n - at - 1) * sizeof(t->items[0]));
+    t->n--;
+    t->more = false;
+    t->version++;
+}
+
+static unsigned count_of(const struct problems *t, enum problem_kind kind)
+{
+    unsigned n = 0;
+    for (uint32_t i = 0; i < t->n; i++) {
+        n += t->items[i].kind == kind;
+    }
+    return n;
+}
+
+/* Each kind keeps one place, so that many users with one problem hide no other problem. The most
+ * severe problems get the other places. */
+static unsigned weight(enum problem_kind kind, unsigned others_of_its_kind)
+{
+    return (others_of_its_kind == 0 ? SEVERITY_COUNT : 0) + (unsigned)problem_severity(kind);
+}
+
+/* The list is full. Drops the newest of the least important problems if `kind` weighs more. */
+static bool make_room(struct problems *t, enum problem_kind kind)
+{
+    unsigned least = weight(kind, count_of(t, kind));
+    uint32_t at = PROBLEMS_MAX;
+    for (uint32_t i = PROBLEMS_MAX; i > 0; i--) {
+        enum problem_kind its = t->items[i - 1].kind;
+        unsigned w = weight(its, count_of(t, its) - 1);
+        at = w < least ? i - 1 : at;
+        least = w < least ? w : least;
+    }
+    if (at < PROBLEMS_MAX) {
+        take_out(t, at);
+    }
+    t->more = true;
+    return at < PROBLEMS_MAX;
+}
+
 void problem_raise(struct problems *t, enum problem_kind kind, const char *object, uint64_t now_ms,
                    const struct problem_facts *facts)
 {
     int at = index_of(t, kind, object);
-    if (at < 0 && t->n == PROBLEMS_MAX) {
-        t->more = true;
+    if (at < 0 && t->n == PROBLEMS_MAX && !make_room(t, kind)) {
         return;
     }
     struct problem *x = &t->items[at < 0 ? t->n : (uint32_t)at];
@@ -73,14 +114,6 @@ void problem_words(enum problem_kind kind, const struct problem_facts *facts, st
     problem_raise(&one, kind, "", 0, facts);
     problem_encode(&one.items[0], &m);
     words_of_problem(&m.row, out);
-}
-
-static void take_out(struct problems *t, uint32_t at)
-{
-    memmove(&t->items[at], &t->items[at + 1], (t->n - at - 1) * sizeof(t->items[0]));
-    t->n--;
-    t->more = false;
-    t->version++;
 }
 
 bool problem_clear(struct problems *t, enum problem_kind kind, const char *object)

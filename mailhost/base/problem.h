@@ -4,8 +4,8 @@
  * Happy path: whoever meets a problem raises it, each time it meets it again; whoever sees it gone
  * clears it, by (kind, object). A problem keeps the time when it was first raised; its parameters
  * are those of the last time. proto/words.c says what each means, and what to do.
- * Full: a new problem is not taken and `more` is set until one is cleared; as problems are raised
- * again while they last, it gets in then. */
+ * Full: a new problem replaces a less important one, or is not taken. `more` is set until one is
+ * cleared. Problems are raised again while they last, so one that was left out gets in then. */
 #ifndef MQ_MAILHOST_BASE_PROBLEM_H
 #define MQ_MAILHOST_BASE_PROBLEM_H
 

@@ -69,7 +69,6 @@ static void want_run(struct schedule *s, struct copy_user *u, enum copy_reason w
 
 void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms)
 {
-    u->since_ms = u->since_ms != 0 ? u->since_ms : now_ms;
     u->repeats = 0;
     if (why == COPY_CHANGED && u->failures > 0) {
         u->rest_until_ms = least(u->rest_until_ms, u->ended_ms + SCHEDULE_PATIENCE_MAIL_MS);
@@ -250,7 +249,6 @@ static struct schedule_step copied(struct schedule *s, struct copy_user *u, cons
     unsigned repeats = u->repeats;
     u->rest_until_ms = now_ms + least(rest_ms, SCHEDULE_REST_MAX_MS);
     u->failures = 0;
-    u->since_ms = 0;
     u->copied_ms = now_ms;
     u->again = false;
     schedule_check_at(s, u, now_ms + (first ? SCHEDULE_REPORT_MS : SCHEDULE_SETTLE_MS));

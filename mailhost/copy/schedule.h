@@ -80,7 +80,6 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     unsigned failures;
     unsigned repeats; /* runs since the last change, which only the gate has asked for */
     struct list queue;
-    uint64_t since_ms;      /* of the oldest change that is not copied; 0: there is none */
     uint64_t ended_ms;      /* of the last run */
     uint64_t rest_until_ms; /* after that run */
     uint64_t due_ms;        /* of the next one */

@@ -63,6 +63,7 @@ struct feed_user {
     bool apart;      /* kept out of the common listing: its own was slow, or not whole */
     bool slow;       /* apart, and in no listing but its own */
     bool lease_said;
+    bool inbox_replaced; /* it has this problem, even if the list of problems has no room */
     struct uuid died_at; /* the mailbox its last session could not get over; zero: none */
     /* The mailbox with messages whose size Dovecot cannot read, and pull_cursor.sizeless for it. */
     struct uuid sizeless_at;

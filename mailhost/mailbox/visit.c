@@ -294,6 +294,7 @@ static void look_at_inbox(struct visit *v)
     v->inbox_held = v->world->config->inbox_replaced == INBOX_REPLACED_HOLD && !copy &&
                     visit_maybe_own(v->world, v->user, "INBOX") &&
                     visit_inbox_replaced(v->user, v->boxes, v->boxes_n);
+    v->user->inbox_replaced = v->inbox_held;
     if (v->inbox_held) {
         problem_raise(t, PROBLEM_INBOX_REPLACED, v->user->name, clock_wall_ms(&clock_system),
                       &(struct problem_facts){.cause = CAUSE_NONE});

@@ -4,9 +4,10 @@
 #ifndef MQ_NODE_ADMIN_H
 #define MQ_NODE_ADMIN_H
 
-#include "base/sentence.h"
-#include "base/severity.h"
 #include "node/admin/task.h"
+
+struct observation;
+struct verdict;
 
 #define STATUS_QUORUM_MS_MAX 2000u /* so long a status waits for a majority to confirm it */
 
@@ -18,10 +19,11 @@ void admin_tick(struct admin *a, uint64_t now_ms);
 void admin_start(struct request *r);
 
 void status_view_start(struct request *r, const Mq__AdminStatus *a);
-/* The first line of `status`, for the pager. quorum: a read of the directory has just succeeded.
- * Fails with NO_MEMORY. */
-enum status status_view_summary(const struct admin *admin, bool quorum, enum severity *out_severity,
-                                struct sentence *out_s);
+/* Judges as for `status`, for the pager. quorum: a read of the directory has just succeeded. It
+ * calls `judged` at once, unless memory is missing. The arguments are borrowed for that call. */
+typedef void status_judged(void *arg, const struct observation *o, const Mq__StatusView *view,
+                           const struct verdict *verdict);
+void status_view_judge(const struct admin *admin, bool quorum, status_judged *judged, void *arg);
 void switchover_start(struct request *r, const Mq__AdminSwitchover *a);
 void entry_skip_start(struct request *r, const Mq__AdminEntrySkip *a);
 void verify_start(struct request *r, const Mq__AdminVerify *a);

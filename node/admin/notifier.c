@@ -1,12 +1,14 @@
 #include "node/admin/notifier.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/log_line.h"
 #include "node/admin/admin.h"
 #include "node/admin/own_view.h"
 #include "node/config.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
 #include "proto/net/loop.h"
@@ -20,10 +22,12 @@ static void on_exit_of(uv_process_t *child, int64_t code, int signal)
     uv_close((uv_handle_t *)child, on_closed);
 }
 
-static void tell(struct notifier *n, const char *summary)
+static void tell(struct notifier *n)
 {
-    const char *words[] = {n->admin->self->config->notify_command, severity_name(n->seen), summary,
-                           NULL};
+    char key[17];
+    snprintf(key, sizeof(key), "%016" PRIx64, n->order.page.key);
+    const char *words[] = {n->admin->self->config->notify_command,
+                           severity_name(n->order.page.severity), n->order.subject, key, NULL};
     uv_stdio_container_t streams[] = {{.flags = UV_IGNORE},
                                       {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO},
                                       {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
@@ -41,24 +45,35 @@ static void tell(struct notifier *n, const char *summary)
     }
 }
 
+static void on_judged(void *arg, const struct observation *o, const Mq__StatusView *view,
+                      const struct verdict *verdict)
+{
+    struct notifier *n = arg;
+    struct pager_sight sight = {o, view, verdict, n->admin->self->loop->now_ms};
+    if (pager_step(&n->pager, &sight, &n->order)) {
+        tell(n);
+    }
+}
+
 static void on_read(struct shard_read *r)
 {
     struct notifier *n = container_of(r, struct notifier, read);
     const struct self *self = n->admin->self;
-    char summary[1024];
-    struct sentence s;
-    enum severity now, before = n->seen;
-    sentence_init(&s, summary, sizeof(summary));
     n->state = NOTIFIER_IDLE;
     n->due_ms = self->loop->now_ms + NOTIFIER_JUDGE_MS;
-    if (self->stopping || self->failed ||
-        status_view_summary(n->admin, r->status == OK, &now, &s) != OK) {
+    if (self->stopping || self->failed) {
         return;
     }
-    n->seen = now == SEVERITY_BLUE ? SEVERITY_OK : now; /* a note wakes nobody */
-    if (n->seen == before && n->seen != n->admin->own_view->noticed) {
-        tell(n, summary);
+    for (uint32_t i = 0; i < self->layout->nodes_n; i++) {
+        const struct layout_node *from = &self->layout->nodes[i];
+        uint64_t age_ms;
+        (void)view_find(n->admin->views, from->node, &age_ms);
+        /* The last view of a node that died long ago would bring back pages that have ended. */
+        if (age_ms < PAGER_FORGET_MS / 2) {
+            pager_learn(&n->pager, view_last(n->admin->views, from->node), from->role);
+        }
     }
+    status_view_judge(n->admin, r->status == OK, on_judged, n);
 }
 
 static void read_directory(struct notifier *n, uint64_t now_ms)
@@ -80,7 +95,7 @@ static void on_closed(uv_handle_t *h)
     struct notifier *n = container_of((uv_process_t *)h, struct notifier, child);
     const struct self *self = n->admin->self;
     n->state = NOTIFIER_IDLE;
-    n->due_ms = self->loop->now_ms + NOTIFIER_JUDGE_MS;
+    n->due_ms = self->loop->now_ms; /* more pages may be due */
     if (self->stopping || self->failed) {
         return;
     }
@@ -88,41 +103,25 @@ static void on_closed(uv_handle_t *h)
         log_error("event=notify.failed message=MQ-NOTIFY program=%s code=%d why=\"%s\"",
                   self->config->notify_command, (int)n->code,
                   n->code < 0 ? uv_strerror((int)n->code) : "it has failed");
-        n->due_ms = self->loop->now_ms + NOTIFIER_AGAIN_MS;
+        pager_failed(&n->pager, self->loop->now_ms);
     } else {
-        log_info("event=notify.told severity=%s", severity_name(n->seen));
-        struct own_view *own = n->admin->own_view;
-        uint64_t wall_ms = clock_wall_ms(&clock_system);
-        own->noticed = n->seen;
-        own->noticed_ms = wall_ms > own->noticed_ms ? wall_ms : own->noticed_ms + 1;
+        log_info("event=notify.told severity=%s finding=\"%s\"",
+                 severity_name(n->order.page.severity), n->order.page.name);
+        pager_told(&n->pager, &n->order.page);
+        n->admin->own_view->sent_ms = 0; /* if this node dies now, no other one repeats the page */
     }
 }
 
 void notifier_tick(struct notifier *n, const struct admin *admin, uint64_t now_ms)
 {
-    const struct node_shard *directory = &admin->shards->by_id[SHARD_DIRECTORY];
     n->admin = admin;
-    if (directory->leader != 0 || n->led_ms == 0 || !admin->self->bootstrapped) {
-        n->led_ms = now_ms;
-    }
-    for (node_id i = 1; i <= NODES_MAX && directory->leader != 0; i++) {
-        const Mq__NodeView *other = view_last(admin->views, i);
-        if (other != NULL && other->noticed_ms > admin->own_view->noticed_ms) {
-            admin->own_view->noticed = other->noticed;
-            admin->own_view->noticed_ms = other->noticed_ms;
-        }
-    }
     if (admin->self->config->notify_command[0] == '\0' || now_ms < n->due_ms) {
         return;
     }
-    if (n->state != NOTIFIER_IDLE) {
-        if (n->state == NOTIFIER_TELLS && uv_is_active((uv_handle_t *)&n->child)) {
-            (void)uv_kill(-n->child.pid, SIGKILL);
-        }
-    } else if (directory->leads || now_ms - n->led_ms >= NOTIFIER_ALONE_MS) {
+    if (n->state == NOTIFIER_IDLE) {
         read_directory(n, now_ms);
-    } else {
-        n->seen = (enum severity)admin->own_view->noticed;
+    } else if (n->state == NOTIFIER_TELLS && uv_is_active((uv_handle_t *)&n->child)) {
+        (void)uv_kill(-n->child.pid, SIGKILL);
     }
 }
 

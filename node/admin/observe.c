@@ -176,6 +176,30 @@ static void see_why(const struct build *b, struct observed_shard *s)
     }
 }
 
+/* What the data node that leads has counted. A witness that claims the lead must not hide it. */
+static void see_counts(const struct build *b, struct observed_shard *s)
+{
+    const Mq__ShardView *said = NULL;
+    for (const struct observed_replica *r = s->replicas; r < s->replicas + s->replicas_n; r++) {
+        if (r->leads && b->o->nodes[r->place].role != ROLE_WITNESS &&
+            (said == NULL || r->term > said->term)) {
+            said = view_shard_of(b->words[r->place], s->shard);
+        }
+    }
+    if (said == NULL) {
+        return;
+    }
+    s->held_mailboxes = said->held_mailboxes;
+    s->held_messages = said->held_messages;
+    if (said->full_table != NULL && said->full_table->table < ALLOWANCE_TABLES) {
+        s->full.table = (enum allowance_table)said->full_table->table;
+        s->full.used = said->full_table->used;
+        s->full.max = said->full_table->max;
+        s->full.held = said->full_table->held;
+        snprintf(s->full.holder, sizeof(s->full.holder), "%s", said->full_table->holder);
+    }
+}
+
 /* What the leader says of the other replicas, and of its lead. */
 static void see_leader(const struct build *b, struct observed_shard *s)
 {
@@ -191,15 +215,6 @@ static void see_leader(const struct build *b, struct observed_shard *s)
     s->quiet_ms = said->quiet_ms;
     s->protects = said->protects;
     s->durability = (enum durability_state)said->durability_state;
-    s->held_mailboxes = said->held_mailboxes;
-    s->held_messages = said->held_messages;
-    if (said->full_table != NULL && said->full_table->table < ALLOWANCE_TABLES) {
-        s->full.table = (enum allowance_table)said->full_table->table;
-        s->full.used = said->full_table->used;
-        s->full.max = said->full_table->max;
-        s->full.held = said->full_table->held;
-        snprintf(s->full.holder, sizeof(s->full.holder), "%s", said->full_table->holder);
-    }
     s->cause = said->cause <= MOVE_HANDOVER ? (enum move_cause)said->cause : MOVE_UNKNOWN;
     s->before = place_of(b, said->before);
     s->lost = place_of(b, said->lost);
@@ -279,6 +294,7 @@ static void see_shard(const struct build *b, const Mq__LayoutShard *record,
     see_votes(b, s);
     observation_leader(b->o, s);
     see_leader(b, s);
+    see_counts(b, s);
 }
 
 /* ---- feeds ---- */

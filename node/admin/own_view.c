@@ -17,6 +17,7 @@
 #include "node/data/holdings.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
+#include "node/health/pager.h"
 #include "proto/net/loop.h"
 #include "node/net/certificates.h"
 #include "node/net/link.h"
@@ -30,8 +31,8 @@ struct shard_item {
     Mq__ShardView view;
     Mq__ReplicaView replicas[MEMBERS_MAX];
     Mq__ReplicaView *pointers[MEMBERS_MAX];
-    Mq__SiteHolding sites[HOLDINGS_SITES_MAX];
-    Mq__SiteHolding *site_pointers[HOLDINGS_SITES_MAX];
+    Mq__SiteHolding sites[HOLDINGS_ROWS_MAX];
+    Mq__SiteHolding *site_pointers[HOLDINGS_ROWS_MAX];
     Mq__FullTable full;
     struct shard_view v;
 };
@@ -43,6 +44,8 @@ struct own {
     Mq__Hearing *hears_pointers[NODES_MAX];
     Mq__Crowd crowds[CROWDS];
     Mq__Crowd *crowd_pointers[CROWDS];
+    Mq__PagerPage pages[PAGER_PAGES_MAX];
+    Mq__PagerPage *page_pointers[PAGER_PAGES_MAX];
     Mq__ShardView *pointers[SHARDS_MAX];
     struct shard_item *items;
     size_t n, capacity;
@@ -212,6 +215,18 @@ static void own_crowds(struct own *o, struct listener *l)
     o->view.crowds = o->crowd_pointers;
 }
 
+static void own_pages(struct own *o, const struct pager *p)
+{
+    for (unsigned i = 0; i < p->pages_n; i++) {
+        mq__pager_page__init(&o->pages[i]);
+        pager_encode(&p->pages[i], &o->pages[i]);
+        o->page_pointers[i] = &o->pages[i];
+    }
+    o->view.n_pages = p->pages_n;
+    o->view.pages = o->page_pointers;
+    o->view.pager_rank = p->rank;
+}
+
 static void fill_node(struct own *o)
 {
     const struct own_view *from = o->from;
@@ -239,8 +254,6 @@ static void fill_node(struct own *o)
                                            : NODE_BOOTSTRAPPING;
     v->layout = self->layout->message->version;
     v->blank_disk = self->data->bootstrapped ? 0 : self->data->disk_id;
-    v->noticed = from->noticed;
-    v->noticed_ms = from->noticed_ms;
     v->details = self->data->bootstrapped ? v->details : from->bootstrap->text;
     v->up_ms = o->now_ms - from->started_ms;
     v->stalled = from->stall_end_ms != 0;
@@ -253,6 +266,7 @@ static void fill_node(struct own *o)
     }
     v->hears = o->hears_pointers;
     own_crowds(o, from->listener);
+    own_pages(o, from->pager);
     uint64_t waiting_us =
         log_unsynced_ms(host_log(self->host), clock_monotonic_ms(&clock_system)) * 1000;
     v->fsync_us = log_sync_us(host_log(self->host));

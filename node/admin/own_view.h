@@ -15,6 +15,7 @@ struct bootstrap;
 struct holdings;
 struct links;
 struct listener;
+struct pager;
 struct self;
 struct shards;
 struct views;
@@ -32,6 +33,7 @@ struct own_view {
     const struct holdings *holdings;
     const struct certificates *certificates;
     struct bootstrap *bootstrap;
+    const struct pager *pager;
     /* its own */
     uint64_t sent_ms, disk_asked_ms;
     uint64_t started_ms, ticked_ms;
@@ -39,8 +41,6 @@ struct own_view {
     struct job disk_job;
     bool disk_running;
     uint64_t disk_free_bytes, disk_total_bytes, work_free_bytes, work_total_bytes;
-    uint32_t noticed;    /* the severity that notify_command got last (notifier.h) */
-    uint64_t noticed_ms; /* wall clock; it only rises */
 };
 
 void own_view_tick(struct own_view *v, uint64_t now_ms);

@@ -13,6 +13,7 @@
 #include "node/admin/own_view.h"
 #include "node/admin/verdict.h"
 #include "node/config.h"
+#include "node/data/cluster_config.h"
 #include "node/data/data_directory.h"
 #include "node/data/feed_table.h"
 #include "node/data/bootstrap.h"
@@ -78,6 +79,8 @@ static void add_node(struct build *b, const struct layout_node *f)
         *v = *said;
         v->n_shards = 0; /* StatusView.shards has them */
         v->shards = NULL;
+        v->n_pages = 0;
+        v->pages = NULL;
     }
     v->node = f->node;
     v->name = (char *)(uintptr_t)f->name;
@@ -91,9 +94,10 @@ static void add_node(struct build *b, const struct layout_node *f)
     b->node_pointers[b->view.n_nodes++] = v;
 }
 
-/* The view of the node that says it leads, in the highest term. NULL: no such node is heard. */
+/* The view of the node that says it leads, in the highest term. NULL: no such node is heard.
+ * counts: the node must have the record. A witness could otherwise claim the lead, and hide it. */
 static const Mq__ShardView *leader_view(const struct build *b, const Mq__LayoutShard *record,
-                                        uint32_t *out_node, uint64_t *out_age_ms)
+                                        bool counts, uint32_t *out_node, uint64_t *out_age_ms)
 {
     const Mq__ShardView *best = NULL;
     for (size_t i = 0; i < record->n_members; i++) {
@@ -101,6 +105,11 @@ static const Mq__ShardView *leader_view(const struct build *b, const Mq__LayoutS
         const Mq__ShardView *s =
             view_shard_of(said_by(b, record->members[i]->node, &age), record->shard);
         const Mq__ReplicaView *r = view_replica_of(s, record->members[i]->node);
+        const struct layout_node *n =
+            layout_find_node(b->admin->self->layout, record->members[i]->node);
+        if (counts && (n == NULL || n->role == ROLE_WITNESS)) {
+            continue;
+        }
         if (r != NULL && r->leads && (best == NULL || s->term > best->term)) {
             best = s;
             *out_node = record->members[i]->node;
@@ -150,7 +159,8 @@ static void add_shard(struct build *b, const Mq__LayoutShard *record,
     struct shard_row *row = &b->shards[b->view.n_shards];
     uint32_t node = 0;
     uint64_t age = UINT64_MAX;
-    const Mq__ShardView *leader = seen->leader_hearsay ? NULL : leader_view(b, record, &node, &age);
+    const Mq__ShardView *leader =
+        seen->leader_hearsay ? NULL : leader_view(b, record, false, &node, &age);
     mq__shard_view__init(&row->view);
     row->view.shard = record->shard;
     row->view.name = record->name;
@@ -170,9 +180,12 @@ static void add_shard(struct build *b, const Mq__LayoutShard *record,
     row->view.durability_state = seen->durability;
     row->view.age_ms = age;
     row->view.replicas = row->pointers;
-    row->view.n_sites = leader != NULL ? leader->n_sites : 0;
-    row->view.sites = leader != NULL ? leader->sites : NULL;
-    row->view.sites_known = leader != NULL && leader->sites_known;
+    const Mq__ShardView *counted = leader_view(b, record, true, &node, &age);
+    if (counted != NULL) {
+        row->view.n_sites = counted->n_sites;
+        row->view.sites = counted->sites;
+        row->view.sites_known = counted->sites_known;
+    }
     for (size_t i = 0; i < record->n_members && i < MEMBERS_MAX; i++) {
         add_replica(b, row, record->members[i], leader, &seen->replicas[i]);
     }
@@ -226,6 +239,7 @@ static void fill(struct build *b)
     v->feature_level = b->seen.level;
     v->local_majority = b->seen.local && observation_majority_heard(&b->seen);
     v->as_of_ms = b->seen.wall_ms;
+    v->delay_max_ms = admin->cluster_config->delay_max_ms;
     v->nodes = b->node_pointers;
     v->shards = b->shard_pointers;
     for (uint32_t i = 0; i < admin->self->layout->nodes_n; i++) {
@@ -272,17 +286,13 @@ static struct build *build_new(const struct admin *admin, const struct asked *as
     return b;
 }
 
-enum status status_view_summary(const struct admin *admin, bool quorum, enum severity *out_severity,
-                                struct sentence *out_s)
+void status_view_judge(const struct admin *admin, bool quorum, status_judged *judged, void *arg)
 {
     struct build *b = build_new(admin, &(struct asked){0}, quorum);
-    if (b == NULL) {
-        return STATUS_NO_MEMORY;
+    if (b != NULL) {
+        judged(arg, &b->seen, &b->view, &b->verdict.verdict);
+        build_free(b);
     }
-    *out_severity = b->verdict.verdict.summary_severity;
-    sentence_add(out_s, "%s", b->verdict.verdict.summary);
-    build_free(b);
-    return OK;
 }
 
 static void answer(struct request *r, const struct asked *asked, bool quorum, uint64_t quorum_ms)

@@ -62,7 +62,7 @@ static void fill_sites(struct verdict_view *v, const struct observation *o)
 void verdict_view_fill(struct verdict_view *v, const struct observation *o, Mq__StatusView *view)
 {
     verdict_judge(o, &v->verdict);
-    verdict_judge_mail(view, &v->verdict);
+    verdict_judge_mail(o, view, &v->verdict);
     view->verdict = &v->message;
     mq__verdict__init(&v->message);
     v->message.severity = v->verdict.findings.severity;

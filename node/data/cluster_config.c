@@ -25,6 +25,7 @@ void cluster_config_init(struct cluster_config *c, struct self *self, const stru
     struct cluster_settings s;
     cluster_config_defaults(c, &s);
     c->user_shards = s.user_shards;
+    c->delay_max_ms = s.delay_max_ms;
 }
 
 void cluster_config_deinit(struct cluster_config *c)
@@ -55,6 +56,7 @@ void cluster_config_defaults(const struct cluster_config *own, struct cluster_se
                                      .node_bytes_max = c->node_bytes_max,
                                      .node_requests_max = c->node_requests_max,
                                      .feature_level = 1,
+                                     .delay_max_ms = COPY_DELAY_MAX_MS,
                                      .user_shards = {.n = 1, .items = {"*=home"}}};
 }
 
@@ -76,6 +78,7 @@ static void put_in_force(struct cluster_config *own, const struct cluster_settin
     own->level = t.level > own->level ? t.level : own->level;
     own->user_shards = s->user_shards;
     own->copy_to = s->copy_to;
+    own->delay_max_ms = s->delay_max_ms;
     host_tune(own->self->host, &t);
 }
 

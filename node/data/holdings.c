@@ -18,37 +18,47 @@ void holdings_init(struct holdings *h, struct self *self, const struct shards *s
     h->shards = shards;
 }
 
+static struct holding *new_row(struct shard_holdings *s, const char *site, const char *store)
+{
+    must(s->n < HOLDINGS_ROWS_MAX);
+    struct holding *h = &s->sites[s->n++];
+    snprintf(h->site, sizeof(h->site), "%s", site);
+    snprintf(h->store, sizeof(h->store), "%s", store);
+    return h;
+}
+
 static struct holding *site_of(struct shard_holdings *s, const char *site)
 {
     for (uint32_t i = 0; i < s->n; i++) {
-        if (strcmp(s->sites[i].site, site) == 0) {
+        if (s->sites[i].store[0] == '\0' && strcmp(s->sites[i].site, site) == 0) {
             return &s->sites[i];
         }
     }
-    if (s->n + 1 >= HOLDINGS_SITES_MAX && site[0] != '\0') {
-        return site_of(s, ""); /* the last slot takes all further sites */
-    }
-    must(s->n < HOLDINGS_SITES_MAX);
-    struct holding *h = &s->sites[s->n++];
-    snprintf(h->site, sizeof(h->site), "%s", site);
-    return h;
+    return s->n + 1 >= HOLDINGS_ROWS_MAX && site[0] != '\0' ? site_of(s, "") : new_row(s, site, "");
 }
 
 void holdings_add(struct shard_holdings *s, const Mq__StoreSums *store)
 {
-    struct holding *h = site_of(s, store->site);
+    bool own = store->mailboxes > 0 && s->n < HOLDINGS_STORES_MAX &&
+               strlen(store->store) <= NAME_MAX_BYTES;
+    struct holding *h = own ? new_row(s, store->site, store->store) : site_of(s, store->site);
     h->stores++;
     if (store->complete_ms == 0) {
         h->unpositioned++;
     } else if (h->complete_ms == 0 || store->complete_ms < h->complete_ms) {
         h->complete_ms = store->complete_ms;
     }
+    if (store->waiting_ms != 0 && (h->waiting_ms == 0 || store->waiting_ms < h->waiting_ms)) {
+        h->waiting_ms = store->waiting_ms;
+        h->waiting_after_ms = store->waiting_after_ms;
+    }
+    h->heard_ms = store->heard_ms > h->heard_ms ? store->heard_ms : h->heard_ms;
+    h->homes += store->homes;
     h->messages += store->messages;
-    h->bytes += store->bytes;
     h->sole_messages += store->sole_messages;
     h->sole_bytes += store->sole_bytes;
-    h->missing_messages += store->missing_messages;
-    h->missing_bytes += store->missing_bytes;
+    h->waiting_messages += store->waiting_messages;
+    h->waiting_bytes += store->waiting_bytes;
 }
 
 /* ---- the job ---- */
@@ -172,15 +182,19 @@ bool holdings_view(const struct holdings *h, shard_id shard, Mq__SiteHolding *ou
         Mq__SiteHolding *v = &out[i];
         mq__site_holding__init(v);
         v->site = (char *)(uintptr_t)from->site;
+        v->store = (char *)(uintptr_t)from->store;
         v->stores = from->stores;
         v->unpositioned = from->unpositioned;
         v->complete_ms = from->complete_ms;
         v->messages = from->messages;
-        v->bytes = from->bytes;
+        v->heard_ms = from->heard_ms;
+        v->homes = from->homes;
         v->sole_messages = from->sole_messages;
         v->sole_bytes = from->sole_bytes;
-        v->missing_messages = from->missing_messages;
-        v->missing_bytes = from->missing_bytes;
+        v->waiting_messages = from->waiting_messages;
+        v->waiting_bytes = from->waiting_bytes;
+        v->waiting_ms = from->waiting_ms;
+        v->waiting_after_ms = from->waiting_after_ms;
     }
     *out_n = s != NULL ? s->n : 0;
     return s != NULL;

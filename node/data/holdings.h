@@ -1,6 +1,5 @@
-/* The sums of messages and bytes that each site holds of the shards that this node leads, for its
- * view. One job on a read thread adds up the counters in the shards' states (QueryStores) each
- * HOLDINGS_MS; it never scans. */
+/* What each store holds of the shards that this node leads, for its view. One job on a read thread
+ * reads the counters in the shards' states (QueryStores) each HOLDINGS_MS; it never scans. */
 #ifndef MQ_NODE_HOLDINGS_H
 #define MQ_NODE_HOLDINGS_H
 
@@ -12,15 +11,17 @@ struct self;
 struct shards;
 struct replica;
 
-#define HOLDINGS_MS        1000u
-#define HOLDINGS_SITES_MAX 8u /* for each shard; stores of more sites are summed under "" */
+#define HOLDINGS_MS 1000u
+/* Rows of one shard. A store with mailboxes gets its own while there are fewer than the first
+ * number. Other stores are summed by site, and the last row takes all further sites. */
+#define HOLDINGS_STORES_MAX 24u
+#define HOLDINGS_ROWS_MAX   32u
 
-struct holding {                   /* the stores of one site in one shard */
-    char site[NAME_MAX_BYTES + 1]; /* empty: the stores do not tell their site */
-    uint32_t stores, unpositioned; /* unpositioned: stores that never said that all is reported */
-    uint64_t
-        complete_ms; /* the earliest position of the other stores, Unix time; 0: none has one */
-    uint64_t messages, bytes, sole_messages, sole_bytes, missing_messages, missing_bytes;
+struct holding { /* the fields of mq.SiteHolding */
+    char site[NAME_MAX_BYTES + 1], store[NAME_MAX_BYTES + 1];
+    uint32_t stores, unpositioned;
+    uint64_t complete_ms, heard_ms, homes, messages, sole_messages, sole_bytes;
+    uint64_t waiting_messages, waiting_bytes, waiting_ms, waiting_after_ms;
 };
 
 struct full_table { /* a table in which an allowance is used up; table 0: none is full */
@@ -34,7 +35,7 @@ struct shard_holdings {
     uint32_t n;
     struct full_table full;
     uint64_t held_mailboxes, held_messages; /* deletions that wait for an administrator */
-    struct holding sites[HOLDINGS_SITES_MAX];
+    struct holding sites[HOLDINGS_ROWS_MAX];
 };
 
 struct holdings {
@@ -60,7 +61,7 @@ void holdings_add(struct shard_holdings *s, const Mq__StoreSums *store);
 Mq__FullTable *holdings_full(const struct holdings *h, shard_id shard, Mq__FullTable *out);
 /* NULL: this node does not lead the shard, or has not asked yet. */
 const struct shard_holdings *holdings_of(const struct holdings *h, shard_id shard);
-/* Fills out, with room for HOLDINGS_SITES_MAX; strings are borrowed. False: this node does not lead
+/* Fills out, with room for HOLDINGS_ROWS_MAX; strings are borrowed. False: this node does not lead
  * the shard, or has not asked yet. */
 bool holdings_view(const struct holdings *h, shard_id shard, Mq__SiteHolding *out, size_t *out_n);
 

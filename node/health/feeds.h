@@ -1,16 +1,16 @@
-/* Judges the feeds by their last status: a feed is silent, its sweeps are late, or it reports
- * problems of its own. Of a silent feed only the silence is reported, because the rest is old. */
+/* Judges the feeds by their last status: a feed is silent, its reports are late, or it reports
+ * problems of its own. Of a silent feed only the silence is reported, because the rest is old. All
+ * users of a feed who have the same problem make one finding. */
 #ifndef MQ_NODE_HEALTH_FEEDS_H
 #define MQ_NODE_HEALTH_FEEDS_H
 
 #include "node/health/finding.h"
-#include "proto/api.pb-c.h"
+#include "proto/mail_sums.h"
 
-#define FEED_FINDINGS_MAX      3u /* problems of one feed that are named; `feed show` has all */
 #define FEED_SWEEPS_LATE       6u /* intervals without a complete sweep */
 #define FEED_SWEEP_LATE_MS_MIN 120000u
 
 /* Adds the findings, and sets `silent` and `severity` of each feed in the view. */
-void feeds_judge(Mq__StatusView *v, struct findings *f);
+void feeds_judge(Mq__StatusView *v, const struct mail_sums *sums, struct findings *f);
 
 #endif

@@ -54,6 +54,7 @@ const char *finding_name(enum finding_kind kind)
         "FEED_PROBLEMS",
         "MAIL_ONCE",
         "MAIL_UNKNOWN",
+        "HOME_DOWN",
     };
     return names[kind];
 }
@@ -92,7 +93,8 @@ struct finding *findings_add(struct findings *f, enum finding_kind kind, enum se
     f->severity = severity_higher(f->severity, severity);
     at->kind = kind;
     at->id = finding_name(kind);
-    at->feed = 0;
+    at->feed = at->cause = at->named_n = 0;
+    at->users = 0;
     at->severity = severity;
     at->since_ms = AGE_UNKNOWN;
     at->text[0] = at->next[0] = at->avoid[0] = '\0';

@@ -9,6 +9,7 @@
 
 #define FINDINGS_MAX      96
 #define FINDING_TEXT_SIZE 800
+#define FINDING_NAMED_MAX 16
 #define NAMES_SHOWN_MAX   8 /* in a list inside a sentence */
 
 /* In this order causes come before effects. Of two equally severe findings the first one makes the
@@ -63,6 +64,7 @@ enum finding_kind {
     FINDING_FEED_PROBLEMS, /* a feed has more problems than are named */
     FINDING_MAIL_ONCE,
     FINDING_MAIL_UNKNOWN,
+    FINDING_HOME_DOWN,
     FINDING_KINDS
 };
 
@@ -73,6 +75,12 @@ struct finding {
     unsigned feed;     /* it is about feeds[feed - 1] of the status view; 0 = about no feed */
     char object[512];  /* node, site, shard or mail host; "" = the cluster, or several */
     uint64_t since_ms; /* an age; AGE_UNKNOWN */
+    /* For the pager: the cause of a feed's problem, how many users have it, and hashes of the names
+     * that are known. */
+    uint32_t cause;
+    uint64_t users;
+    unsigned named_n;
+    uint32_t named[FINDING_NAMED_MAX];
     char text[FINDING_TEXT_SIZE], next[FINDING_TEXT_SIZE / 2], avoid[FINDING_TEXT_SIZE / 2];
 };
 

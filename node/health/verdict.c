@@ -6,6 +6,7 @@
 #include "node/health/failure.h"
 #include "node/health/feeds.h"
 #include "node/health/holders.h"
+#include "node/health/homes.h"
 #include "node/health/leaders.h"
 #include "node/health/mail.h"
 
@@ -21,7 +22,7 @@ static void headline(struct verdict *v)
         return;
     }
     sentence_add(&s, "%s", worst->id);
-    if (worst->since_ms != AGE_UNKNOWN && worst->feed == 0) {
+    if (worst->since_ms != AGE_UNKNOWN && worst->kind < FINDING_FEED_SILENT) {
         sentence_add(&s, " for %s", span_format(worst->since_ms, span));
     }
     sentence_add(&s, ": %s", worst->text);
@@ -52,25 +53,45 @@ void verdict_judge(const struct observation *o, struct verdict *out_v)
     headline(out_v);
 }
 
-/* The summary speaks of mail, and then of the cluster that keeps the record. Mail of which nothing
- * is known is left out when the cluster has a problem. */
-void verdict_judge_mail(Mq__StatusView *view, struct verdict *v)
+static void add_mail(const struct verdict *v, struct sentence *s)
+{
+    if (v->mail_told || v->mail.severity == SEVERITY_OK) {
+        bool named = v->mail.severity > SEVERITY_BLUE;
+        sentence_add(s, "%s%s%s%s", s->used > 0 ? ". " : "", named ? v->mail.id : "",
+                     named ? ": " : "", v->mail.text);
+    }
+}
+
+/* The summary speaks of mail, and then of the cluster that keeps the record. Users who have no mail
+ * come before both. Mail of which nothing is known is left out when the cluster has a problem. */
+static void summarize(struct verdict *v)
 {
     struct sentence s;
-    feeds_judge(view, &v->findings);
-    findings_sort(&v->findings);
-    headline(v);
-    mail_judge(view, &v->mail);
     bool well = v->findings.severity <= SEVERITY_BLUE;
+    bool users_first =
+        v->findings.severity == SEVERITY_RED && v->findings.items[0].kind >= FINDING_FEED_SILENT;
     v->mail_told = v->mail.severity > (well ? SEVERITY_OK : SEVERITY_BLUE);
     v->summary_severity = severity_higher(v->findings.severity, v->mail.severity);
     sentence_init(&s, v->summary, sizeof(v->summary));
-    if (v->mail.severity > SEVERITY_BLUE) {
-        sentence_add(&s, "%s: ", v->mail.id);
+    if (!users_first) {
+        add_mail(v, &s);
     }
-    if (v->mail_told || v->mail.severity == SEVERITY_OK) {
-        sentence_add(&s, "%s. ", v->mail.text);
+    sentence_add(&s, "%s%s", s.used > 0 ? ". " : "", well ? "The cluster is well" : v->headline);
+    if (users_first && v->mail_told) {
+        add_mail(v, &s);
     }
-    sentence_add(&s, "%s", well ? "The cluster is well" : v->headline);
     text_clean(v->summary);
+}
+
+void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struct verdict *v)
+{
+    struct mail_sums sums;
+    mail_sums_read(view, &sums);
+    feeds_judge(view, &sums, &v->findings);
+    homes_judge(o, view, &sums, &v->findings);
+    findings_sort(&v->findings);
+    headline(v);
+    mail_judge(view, &sums, findings_have(&v->findings, FINDING_HELD), &v->mail);
+    v->whole = sums.whole && v->findings.left_out == 0;
+    summarize(v);
 }

@@ -15,14 +15,15 @@ struct verdict {
     char survives[FINDING_TEXT_SIZE]; /* "survives 1 site or any 2 nodes"; "" without a quorum */
     const char *next, *avoid;         /* into findings; "" = nothing */
     struct finding mail;
-    bool mail_told;     /* the summary reports `mail` as a finding */
-    char summary[1024]; /* the first line of `status` and of a page; cleaned */
+    bool mail_told; /* the summary reports `mail` as a finding */
+    bool whole;     /* a quorum confirms it, all shards are counted, and no finding is left out */
+    char summary[1024]; /* the first line of `status`; cleaned */
     enum severity summary_severity;
 };
 
 /* Judges the cluster. A verdict is large: allocate it. */
 void verdict_judge(const struct observation *o, struct verdict *out_v);
 /* Completes the verdict with the feeds, the mail and the summary. Marks the feeds in the view. */
-void verdict_judge_mail(Mq__StatusView *view, struct verdict *v);
+void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struct verdict *v);
 
 #endif

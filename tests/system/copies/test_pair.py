@@ -88,6 +88,7 @@ def test_a_first_copy_keeps_its_limit_and_delays_no_important_user(sites, beijin
         status = cluster.copy_status("beijing")
         return (status["eta_seconds"] or 0) > 3 and status["bytes_per_second"] < 2 * limit
 
+    cluster.change("config set copy.delay_max 10s", confirm="copy.delay_max")
     sites.pair()
     eventually(shows_a_limited_rate)
     eventually(lambda: cluster.ctl("copy status", code=EXIT_YELLOW))
@@ -95,6 +96,7 @@ def test_a_first_copy_keeps_its_limit_and_delays_no_important_user(sites, beijin
     sites.wait_until_equal(BOSS)
     assert sites.differences(ANNA) != []
 
+    cluster.change("config set copy.delay_max 60s", confirm="copy.delay_max")
     beijing.feed.stop()
     del beijing.feed.settings["copy.busy_bandwidth_max"]
     beijing.feed.start()

@@ -40,7 +40,8 @@ def test_a_first_copy_is_whole_and_delays_nobody(sites, beijing, shanghai, clust
     hosts = (beijing.feed, beijing.dovecot, shanghai.feed, shanghai.dovecot)
 
     def left():
-        return sum(store["messages_left"] for store in cluster.ask("copy status")["stores"])
+        counts = [store["messages_left"] for store in cluster.ask("copy status")["stores"]]
+        return None if None in counts else sum(counts)
 
     def wait_until_left(count):
         eventually(left, equals=count, seconds=1500 if full else 120)

@@ -50,7 +50,7 @@ class Sites:
         self.shanghai.dovecot.format = FORMATS[(run + seed + seed // 3) % 3]
 
     def start(self, *users, format=None, dovecot=None, feed=None, postfix=False, paired=True,
-              delay_ms=None, nodes=FIVE_NODES):
+              delay_ms=None, nodes=FIVE_NODES, settings=None):
         """Starts both sites. The seed draws the version and the format of each Dovecot.
 
         format    the format of both stores, for a test that touches their files
@@ -59,9 +59,10 @@ class Sites:
         postfix   each site has a Postfix, too
         paired    the feeds copy from the start; otherwise they wait for pair()
         delay_ms  the sites talk through the link, which delays each direction so long
+        settings  more settings for all nodes
         """
         link = None if delay_ms is None else self.link
-        self.cluster.create(nodes, link=link)
+        self.cluster.create(nodes, settings, link=link)
         ways = ((self.beijing, self.shanghai), (self.shanghai, self.beijing))
         if link:
             for site, other in ways:

@@ -183,6 +183,8 @@ cluster_use "$HOST/mail-prod"
 # shellcheck disable=SC2086 # a list of names
 cluster_start $CLUSTER_NODES
 cluster_ctl status --exit-when-healthy --timeout "${MQ_PATIENCE:-1}m" >/dev/null || fail "the cluster does not found itself"
+# A slow machine must not turn the short stops below into outages (HOME_DOWN).
+until_ 30 cluster_ctl config set copy.delay_max 30m --confirm copy.delay_max --reason test >/dev/null || fail "copy.delay_max"
 start_feed() {
     "$CLUSTER_BIN/mailfeed" "$HOST/mail-prod/mail-$1/mailfeed.conf" >>"$HOST/$1.log" 2>&1 </dev/null &
     FEED[$1]=$!

@@ -39,6 +39,7 @@ static void each_thing_that_is_not_known_is_a_gap(void)
     CHECK_EQ(WITH(queues_without_site, 1), PROOF_QUEUE_WITHOUT_SITE);
     CHECK_EQ(WITH(stores_without_site, 1), PROOF_STORE_WITHOUT_SITE);
     CHECK_EQ(WITH(diverged, 1), PROOF_DIVERGED);
+    CHECK_EQ(WITH(stores_old, 1), PROOF_STORE_OLD);
     CHECK_EQ(WITH(feeds_unheard, 1), PROOF_FEED_UNHEARD);
     CHECK_EQ(WITH(feeds_with_problems, 1), PROOF_FEED_PROBLEM);
     CHECK_EQ(WITH(window_ms, PROOF_WINDOW_MS_MAX + 1), PROOF_WINDOW); /* silent for weeks */

@@ -27,6 +27,7 @@ static void shards_are_summed_and_the_worst_position_counts(void)
 {
     struct screen s;
     mail_world_init(&w);
+    w.holdings[1][1].unpositioned = 1;
     json_t *sites = show(&s);
     CHECK_EQ(json_array_size(sites), 2);
     CHECK_EQ(count_of(sites, 0, "messages_only_there"), 30);
@@ -49,6 +50,19 @@ static void without_every_leaders_word_nothing_is_said_as_if_it_were_known(void)
     screen_deinit(&s);
 }
 
+static void an_old_count_is_never_zero(void)
+{
+    for (int silent = 0; silent <= 1; silent++) {
+        struct screen s;
+        mail_world_init(&w);
+        w.feeds[0].silent = silent;
+        json_t *sites = show(&s);
+        CHECK_EQ(count_of(sites, 0, "messages_only_there"), 30);
+        CHECK_EQ(count_of(sites, 1, "messages_only_there"), silent ? -1 : 0);
+        screen_deinit(&s);
+    }
+}
+
 static void csv_quotes_what_needs_it(void)
 {
     struct screen s;
@@ -68,5 +82,6 @@ CHECK_MAIN
 {
     RUN(shards_are_summed_and_the_worst_position_counts);
     RUN(without_every_leaders_word_nothing_is_said_as_if_it_were_known);
+    RUN(an_old_count_is_never_zero);
     RUN(csv_quotes_what_needs_it);
 }

@@ -55,6 +55,25 @@ static void a_full_list_says_that_there_are_more_until_one_goes(void)
     CHECK(problem_find(&t, PROBLEM_USER, user) != NULL);
 }
 
+static void lost_mail_wins_a_full_list_and_each_kind_keeps_one_place(void)
+{
+    struct problems t = {0};
+    char user[16];
+    for (unsigned i = 0; i < 3 * PROBLEMS_MAX; i++) {
+        snprintf(user, sizeof(user), "u%u", i);
+        problem_raise(&t, i < PROBLEMS_MAX ? PROBLEM_USER : PROBLEM_INBOX_REPLACED, user, i,
+                      &(struct problem_facts){0});
+    }
+    raise_user(&t, "late", 99);
+    problem_raise(&t, PROBLEM_DOVECOT, "", 100, &(struct problem_facts){0});
+    CHECK(t.n == PROBLEMS_MAX && t.more);
+    CHECK_STR_EQ(t.items[0].object, "u0");
+    for (unsigned i = 1; i < PROBLEMS_MAX - 1; i++) {
+        CHECK_EQ(t.items[i].kind, PROBLEM_INBOX_REPLACED);
+    }
+    CHECK_EQ(t.items[PROBLEMS_MAX - 1].kind, PROBLEM_DOVECOT);
+}
+
 static void long_names_are_cut(void)
 {
     struct problems t = {0};
@@ -75,5 +94,6 @@ CHECK_MAIN
     RUN(a_problem_keeps_the_time_it_began_and_its_newest_parameters);
     RUN(what_is_cleared_is_gone_and_the_others_stay_in_order);
     RUN(a_full_list_says_that_there_are_more_until_one_goes);
+    RUN(lost_mail_wins_a_full_list_and_each_kind_keeps_one_place);
     RUN(long_names_are_cut);
 }

@@ -41,18 +41,39 @@ static void more_sites_than_fit_are_summed_under_no_name(void)
 {
     struct shard_holdings s = {0};
     char site[16];
-    for (unsigned i = 0; i < HOLDINGS_SITES_MAX + 5; i++) {
+    for (unsigned i = 0; i < HOLDINGS_ROWS_MAX + 5; i++) {
         snprintf(site, sizeof(site), "site%u", i);
         add(&s, site, 1, 1);
     }
     add(&s, "", 1, 1);
-    CHECK_EQ(s.n, HOLDINGS_SITES_MAX);
-    CHECK_STR_EQ(s.sites[HOLDINGS_SITES_MAX - 1].site, "");
-    CHECK_EQ(s.sites[HOLDINGS_SITES_MAX - 1].sole_messages, 7);
+    CHECK_EQ(s.n, HOLDINGS_ROWS_MAX);
+    CHECK_STR_EQ(s.sites[HOLDINGS_ROWS_MAX - 1].site, "");
+    CHECK_EQ(s.sites[HOLDINGS_ROWS_MAX - 1].sole_messages, 7);
+}
+
+static void stores_with_mailboxes_get_rows_of_their_own_while_there_is_room(void)
+{
+    struct shard_holdings s = {0};
+    char name[16];
+    Mq__StoreSums m = MQ__STORE_SUMS__INIT;
+    m.site = (char *)(uintptr_t) "beijing";
+    m.store = name;
+    m.mailboxes = m.waiting_messages = 1;
+    for (unsigned i = 0; i < HOLDINGS_STORES_MAX + 3; i++) {
+        snprintf(name, sizeof(name), "store%u", i);
+        m.waiting_ms = i == HOLDINGS_STORES_MAX + 1 ? 1000 : 2000;
+        holdings_add(&s, &m);
+    }
+    CHECK_EQ(s.n, HOLDINGS_STORES_MAX + 1);
+    CHECK_STR_EQ(s.sites[1].store, "store1");
+    CHECK_STR_EQ(s.sites[HOLDINGS_STORES_MAX].store, "");
+    CHECK_EQ(s.sites[HOLDINGS_STORES_MAX].waiting_messages, 3);
+    CHECK_EQ(s.sites[HOLDINGS_STORES_MAX].waiting_ms, 1000);
 }
 
 CHECK_MAIN
 {
+    RUN(stores_with_mailboxes_get_rows_of_their_own_while_there_is_room);
     RUN(stores_of_one_site_are_summed_and_the_earliest_position_counts);
     RUN(a_store_without_a_position_is_counted_as_such);
     RUN(more_sites_than_fit_are_summed_under_no_name);

@@ -20,21 +20,28 @@ static void begin(void)
 static const struct verdict *judge_all(void)
 {
     judge();
-    verdict_judge_mail(&m.view, &w.verdict);
+    verdict_judge_mail(&w.o, &m.view, &w.verdict);
     return &w.verdict;
 }
 
-static void only_in_beijing(uint64_t first_shard, uint64_t second_shard)
+static void reported(unsigned site, uint64_t ago_ms)
 {
-    m.holdings[0][0].sole_messages = first_shard;
-    m.holdings[1][0].sole_messages = second_shard;
+    m.holdings[0][site].complete_ms = m.holdings[1][site].complete_ms = MAIL_NOW_MS - ago_ms;
+    m.holdings[0][site].heard_ms = m.holdings[1][site].heard_ms = MAIL_NOW_MS - ago_ms;
 }
 
-static void give_problems(unsigned n, const char *object)
+static void begins_with(const char *text, const char *beginning)
+{
+    char part[1024];
+    snprintf(part, sizeof(part), "%.*s", (int)strlen(beginning), text);
+    CHECK_STR_EQ(part, beginning);
+}
+
+static void give_problems(enum problem_kind kind, unsigned n, const char *object)
 {
     static Mq__FeedProblem problem, *list[16];
     mq__feed_problem__init(&problem);
-    problem.kind = PROBLEM_USER;
+    problem.kind = kind;
     problem.object = MAIL_TEXT(object);
     problem.since_ms = MAIL_NOW_MS - 5000;
     for (unsigned i = 0; i < n; i++) {
@@ -54,7 +61,7 @@ static void mail_is_safe_only_where_it_is_known_to_exist_twice(void)
         const char *text;
     } rows[] = {
         {true, true, 2, 2, 10, 20, SEVERITY_YELLOW, "30 messages (2.9K) exist at one site only"},
-        {true, true, 2, 2, 1, 0, SEVERITY_YELLOW, "1 message (2.9K) exists at one site only"},
+        {true, true, 2, 2, 1, 0, SEVERITY_YELLOW, "1 message (100B) exists at one site only"},
         {true, false, 2, 2, 10, 0, SEVERITY_YELLOW,
          "at least 10 messages (1000B) exist at one site only"},
         {true, true, 2, 2, 0, 0, SEVERITY_OK, "all recorded mail exists at two sites or more"},
@@ -71,39 +78,120 @@ static void mail_is_safe_only_where_it_is_known_to_exist_twice(void)
         m.shards[0].n_sites = rows[i].sites;
         m.shards[1].n_sites = rows[i].second_known ? rows[i].sites : 0;
         m.shards[1].sites_known = rows[i].second_known;
-        only_in_beijing(rows[i].first, rows[i].second);
-        CHECK_STR_EQ(judge_all()->mail.text, rows[i].text);
+        mail_world_wait(&m, rows[i].first, rows[i].second, 70000);
+        begins_with(judge_all()->mail.text, rows[i].text);
         CHECK_STR_EQ(w.verdict.mail.id, ids[rows[i].severity]);
         CHECK_EQ(w.verdict.summary_severity, rows[i].severity);
     }
 }
 
-static void mail_on_its_way_is_safe_until_the_copy_is_late(void)
+static void the_oldest_message_and_the_age_of_the_record_decide(void)
 {
+    static const char unknown[] = "it is not known how much mail exists at one site only: store ";
     static const struct {
-        const char *to;
-        uint64_t behind_ms, unsure, age_ms;
-        bool whole;
-        const char *next; /* NULL: mail is safe */
+        unsigned messages;
+        uint64_t waited_ms, unseen_ms, reported_ms,
+            interval_ms; /* unseen: before the record knew */
+        enum severity mail, all;
+        const char *text;
     } rows[] = {
-        {"shanghai", COPIES_LATE_MS, 0, 0, true, NULL},
-        {"shanghai", COPIES_LATE_MS + 1, 0, 0, true, "copy status"},
-        {"shanghai", 0, 0, 0, true, "copy status"},    /* nothing is under way */
-        {"shanghai", 1000, 1, 0, true, "copy status"}, /* a first copy */
-        {"shanghai", 1000, 0, 0, false, "copy status"},
-        {"shanghai", 1000, 0, FEED_SILENT_MS + 1, true, "copy pair"},
-        {"", 1000, 0, 0, true, "copy pair"},
+        {0, 0, 0, 4000, 0, SEVERITY_OK, SEVERITY_OK,
+         "all recorded mail exists at two sites or more, as of 4.00s ago"},
+        {1, 400, 0, 4000, 0, SEVERITY_OK, SEVERITY_OK, "1 message has waited 0.40s for its copy"},
+        {3, 60000, 0, 4000, 0, SEVERITY_OK, SEVERITY_OK, "3 messages wait for their copy, the old"},
+        {3, 60001, 0, 4000, 0, SEVERITY_YELLOW, SEVERITY_YELLOW, "3 messages (300B) exist at one"},
+        {3, 50000, 10001, 4000, 0, SEVERITY_BLUE, SEVERITY_BLUE, "3 messages wait for their copy"},
+        {0, 0, 0, 60000, 0, SEVERITY_OK, SEVERITY_OK, "all recorded mail"},
+        {0, 0, 0, 500000, 600000, SEVERITY_BLUE, SEVERITY_BLUE, /* a very large store */
+         "all recorded mail exists at two sites or more. Mail of the last 8m20s may not be"},
+        {0, 0, 0, 80001, 10000, SEVERITY_BLUE, SEVERITY_YELLOW, unknown},
     };
     for (unsigned i = 0; i < ROWS(rows); i++) {
         begin();
-        mx1->copy_to = MAIL_TEXT(rows[i].to);
-        mx1->copy_since_ms = rows[i].behind_ms > 0 ? MAIL_NOW_MS - rows[i].behind_ms : 0;
-        mx1->copy_unsure = rows[i].unsure;
-        m.feeds[0].age_ms = rows[i].age_ms;
-        m.shards[1].sites_known = rows[i].whole;
-        CHECK_EQ(judge_all()->mail.severity, rows[i].next != NULL ? SEVERITY_YELLOW : SEVERITY_OK);
-        CHECK(rows[i].next == NULL || strstr(w.verdict.mail.next, rows[i].next) != NULL);
+        mx1->copy_to = MAIL_TEXT("shanghai");
+        mx1->sweep_interval_ms = rows[i].interval_ms;
+        mail_world_wait(&m, rows[i].messages, 0, rows[i].waited_ms);
+        m.holdings[0][0].waiting_after_ms -= rows[i].unseen_ms;
+        reported(0, rows[i].reported_ms);
+        begins_with(judge_all()->mail.text, rows[i].text);
+        CHECK_EQ(w.verdict.mail.severity, rows[i].mail);
+        CHECK_EQ(w.verdict.summary_severity, rows[i].all);
+        CHECK(rows[i].mail != SEVERITY_YELLOW || strstr(w.verdict.mail.next, "copy status"));
     }
+}
+
+static void mail_without_a_partner_is_yellow_at_once(void)
+{
+    begin();
+    CHECK_EQ(judge_all()->mail.severity, SEVERITY_YELLOW);
+    CHECK(strstr(w.verdict.mail.next, "copy pair") != NULL);
+}
+
+static void held_deletions_are_one_finding(void)
+{
+    begin();
+    mail_world_wait(&m, 0, 0, 0);
+    m.holdings[0][1].sole_messages = w.shards[SHARD_BJ].held_messages = 9;
+    w.shards[SHARD_BJ].held_mailboxes = 1;
+    begins_with(judge_all()->summary, "no mail waits for its copy, as of 2.00s ago. HELD: 9 mess");
+}
+
+static void a_home_is_down_when_nothing_else_explains_a_long_silence(void)
+{
+    enum { LONG = 60001 };
+    enum more { NONE, STOPPED, NODES_STOPPED, DOVECOT, NO_USERS, NO_QUORUM, FORGOTTEN, STARTED };
+    static const struct {
+        uint64_t feed_ms, record_ms;
+        enum more more;
+        const char *summary; /* NULL: it is not down */
+    } rows[] = {
+        {LONG, LONG, NONE, "HOME_DOWN: 12 users probably have no mail. Store beijing is their"},
+        {LONG, LONG, FORGOTTEN, "HOME_DOWN: 12 users probably"},
+        {0, LONG, DOVECOT, "HOME_DOWN: 12 users have no mail"},
+        {0, LONG - 1, DOVECOT, NULL},
+        {LONG - 1, LONG, NONE, NULL}, /* a restart */
+        {LONG, 1000, NONE, NULL},     /* only this node does not hear the feed */
+        {LONG, LONG, STOPPED, NULL},
+        {LONG, LONG, NODES_STOPPED, NULL},
+        {LONG, LONG, NO_USERS, NULL},
+        {LONG, LONG, NO_QUORUM, NULL},
+        {LONG, LONG, STARTED, NULL},
+    };
+    for (unsigned i = 0; i < ROWS(rows); i++) {
+        enum more more = rows[i].more;
+        begin();
+        mx1->copy_to = MAIL_TEXT("shanghai");
+        m.feeds[0].age_ms = rows[i].feed_ms;
+        reported(0, rows[i].record_ms);
+        m.holdings[0][0].homes = m.holdings[1][0].homes = more == NO_USERS ? 0 : 6;
+        mx1->stopping = more == STOPPED;
+        w.nodes[BJ1].state = w.nodes[BJ2].state =
+            more == NODES_STOPPED ? NODE_STOPPING : NODE_RUNNING;
+        m.view.quorum = more != NO_QUORUM;
+        m.view.n_feeds = more == FORGOTTEN || more == STARTED ? 0 : 2;
+        w.nodes[BJ1].up_ms = more == STARTED ? 20000 : 3600000;
+        give_problems(PROBLEM_DOVECOT, 1, "");
+        mx1->n_problems = more == DOVECOT;
+        mx1->problems[0]->since_ms = MAIL_NOW_MS - rows[i].record_ms;
+        CHECK_EQ(judge_all()->summary_severity == SEVERITY_RED, rows[i].summary != NULL);
+        CHECK(w.verdict.summary_severity >= SEVERITY_YELLOW);
+        if (rows[i].summary != NULL) {
+            begins_with(w.verdict.summary, rows[i].summary);
+            CHECK(strstr(w.verdict.next, "clusterctl home set --store beijing --to ") != NULL);
+        }
+    }
+}
+
+static void users_who_have_lost_their_inbox_are_red_and_come_first(void)
+{
+    begin();
+    give_problems(PROBLEM_INBOX_REPLACED, 16, "li");
+    mx1->inboxes_replaced = 500;
+    begins_with(judge_all()->summary,
+                "MQ-FEED-INBOX-REPLACED: 500 users have lost mail on mx1 (li li li li li li li li "
+                "and 492 more)");
+    CHECK_EQ(w.verdict.summary_severity, SEVERITY_RED);
+    CHECK(strstr(w.verdict.summary, ". MAIL_ONCE: 30 messages") != NULL);
 }
 
 static void a_feed_is_named_when_it_is_silent_or_late_or_has_problems(void)
@@ -120,10 +208,9 @@ static void a_feed_is_named_when_it_is_silent_or_late_or_has_problems(void)
         {SILENT, LATE, 10000, false, false, 1, 1, "FEED_SILENT", SILENT}, /* the rest is old */
         {7, 0, 10000, true, false, 0, 1, "FEED_SILENT", 7},
         {0, LATE, 10000, false, false, 0, 1, "FEED_SWEEP_LATE", LATE},
-        {0, LATE, 3600000, false, false, 0, 0, NULL, 0}, /* six intervals may pass */
-        {0, 0, 10000, false, false, 3, 3, "MQ-FEED-USER", 5000},
-        {0, 0, 10000, false, false, 5, 4, "MQ-FEED-USER", 5000}, /* the fourth counts them */
-        {0, 0, 10000, false, true, 0, 1, "FEED_PROBLEMS", AGE_UNKNOWN},
+        {0, LATE, 3600000, false, false, 0, 0, NULL, 0},         /* six intervals may pass */
+        {0, 0, 10000, false, false, 5, 1, "MQ-FEED-USER", 5000}, /* they are alike */
+        {0, 0, 10000, false, true, 16, 2, "MQ-FEED-USER", 5000},
     };
     for (unsigned i = 0; i < ROWS(rows); i++) {
         begin();
@@ -132,7 +219,7 @@ static void a_feed_is_named_when_it_is_silent_or_late_or_has_problems(void)
         mx1->sweep_interval_ms = rows[i].interval_ms;
         mx1->stopping = rows[i].stopping;
         mx1->more_problems = rows[i].more;
-        give_problems(rows[i].problems, "anna");
+        give_problems(PROBLEM_USER, rows[i].problems, "anna");
         const struct findings *f = &judge_all()->findings;
         CHECK_EQ(f->n, rows[i].findings);
         CHECK_EQ(m.feeds[0].severity, f->n > 0 ? SEVERITY_YELLOW : SEVERITY_OK);
@@ -156,25 +243,23 @@ static void the_summary_speaks_of_mail_and_then_of_the_worst_finding(void)
         const char *begins;
     } rows[] = {
         {0, true, false, false, false, SEVERITY_OK,
-         "all recorded mail exists at two sites or more. The cluster is well"},
+         "all recorded mail exists at two sites or more, as of 2.00s ago. The cluster is well"},
         {0, false, false, false, true, SEVERITY_BLUE,
          "it is not known now how much mail exists at one site only. The cluster is well"},
-        {0, true, true, false, false, SEVERITY_YELLOW,
-         "all recorded mail exists at two sites or more. FEED_SILENT: the feed of store beijing"},
+        {0, true, true, false, false, SEVERITY_YELLOW, "FEED_SILENT: the feed of store beijing"},
         {0, false, true, false, false, SEVERITY_YELLOW, "FEED_SILENT: "},
         {2, true, true, true, true, SEVERITY_ORANGE,
-         "MAIL_ONCE: 2 messages (2.9K) exist at one site only. CERT_EXPIRES"},
+         "MAIL_ONCE: 2 messages (200B) exist at one site only, the oldest for 1.00s. CERT_EXPIRES"},
     };
     for (unsigned i = 0; i < ROWS(rows); i++) {
         begin();
-        only_in_beijing(rows[i].once, 0);
+        mail_world_wait(&m, rows[i].once, 0, 1000);
         m.shards[1].sites_known = rows[i].known;
         mx1->stopping = rows[i].stopped;
         w.nodes[SH2].certificate_left_ms = rows[i].expires ? 1000 : AGE_UNKNOWN;
         CHECK_EQ(judge_all()->summary_severity, rows[i].severity);
         CHECK_EQ(w.verdict.mail_told, rows[i].told);
-        w.verdict.summary[strlen(rows[i].begins)] = '\0';
-        CHECK_STR_EQ(w.verdict.summary, rows[i].begins);
+        begins_with(w.verdict.summary, rows[i].begins);
     }
 }
 
@@ -182,7 +267,9 @@ static void foreign_names_reach_neither_the_pager_nor_a_command(void)
 {
     begin();
     mx1->host = m.holdings[0][0].site = m.holdings[1][0].site = MAIL_TEXT("x\033[2J; rm");
-    give_problems(4, "an\nna");
+    give_problems(PROBLEM_USER, 4, "an\nna");
+    mx1->more_problems = true;
+    mx1->store = m.holdings[0][0].store = m.holdings[1][0].store = mx1->host;
     CHECK(strpbrk(judge_all()->summary, "\033\n") == NULL);
     CHECK(strstr(w.verdict.mail.next, "lost-site SITE ") != NULL);
     CHECK_STR_EQ(found(FINDING_FEED_PROBLEMS)->next, "clusterctl feed show HOST");
@@ -191,7 +278,11 @@ static void foreign_names_reach_neither_the_pager_nor_a_command(void)
 CHECK_MAIN
 {
     RUN(mail_is_safe_only_where_it_is_known_to_exist_twice);
-    RUN(mail_on_its_way_is_safe_until_the_copy_is_late);
+    RUN(the_oldest_message_and_the_age_of_the_record_decide);
+    RUN(mail_without_a_partner_is_yellow_at_once);
+    RUN(held_deletions_are_one_finding);
+    RUN(a_home_is_down_when_nothing_else_explains_a_long_silence);
+    RUN(users_who_have_lost_their_inbox_are_red_and_come_first);
     RUN(a_feed_is_named_when_it_is_silent_or_late_or_has_problems);
     RUN(the_summary_speaks_of_mail_and_then_of_the_worst_finding);
     RUN(foreign_names_reach_neither_the_pager_nor_a_command);

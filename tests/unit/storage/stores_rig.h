@@ -94,6 +94,41 @@ __attribute__((unused)) static uint64_t lacked_below(struct env_txn *txn,
     return n;
 }
 
+/* Compares what waits for its copy with the sole messages and with the index. Returns how many rows
+ * the index must have for this mailbox. */
+__attribute__((unused)) static unsigned check_waiting(struct env_txn *txn,
+                                                      const struct mailbox_row *m)
+{
+    unsigned rows = 0;
+    for (const struct cursor_row *c = m->cursors; c < m->cursors + m->cursor_count; c++) {
+        const struct waiting *w = &c->waiting;
+        struct key k =
+            key_waiting(&(struct waiting_row){c->store, c->slot, w->oldest}, m->owner, m->guid);
+        struct bytes value;
+        CHECK(w->messages <= c->sole_messages);
+        CHECK(w->messages + m->held_messages >= c->sole_messages);
+        CHECK(w->old_messages <= w->messages && (w->old_messages > 0) == (w->messages > 0));
+        CHECK_EQ(env_get(txn, TABLE_STORE, key_bytes(&k), &value) == OK, w->messages > 0);
+        rows += w->messages > 0;
+    }
+    return rows;
+}
+
+__attribute__((unused)) static unsigned waiting_rows(struct env_txn *txn)
+{
+    struct env_cursor *rows;
+    struct bytes key, value;
+    struct key from = key_waiting_first(0);
+    unsigned n = 0;
+    CHECK_OK(env_cursor_open(txn, TABLE_STORE, &rows));
+    enum status s = env_cursor_seek(rows, key_bytes(&from), &key, &value);
+    for (; s == OK && key.data[0] == from.data[0]; s = env_cursor_next(rows, &key, &value)) {
+        n++;
+    }
+    env_cursor_close(rows);
+    return n;
+}
+
 /* Counts the rows of the mailbox's generation, and compares the counters of its stores. */
 __attribute__((unused)) static void check_mailbox_rows(struct env_txn *txn,
                                                        const struct mailbox_row *m)
@@ -140,6 +175,7 @@ __attribute__((unused)) static void check_rows(struct rig *r)
     struct env_cursor *rows;
     struct bytes key, value;
     struct mailbox_row m;
+    unsigned waiting = 0;
     rig_commit(r);
     CHECK_OK(env_begin_read(r->db->env, &txn));
     CHECK_OK(env_cursor_open(txn, TABLE_MAILBOX, &rows));
@@ -147,7 +183,9 @@ __attribute__((unused)) static void check_rows(struct rig *r)
     for (; s == OK; s = env_cursor_next(rows, &key, &value)) {
         CHECK_OK(mailbox_row_decode(key, value, &m));
         check_mailbox_rows(txn, &m);
+        waiting += check_waiting(txn, &m);
     }
+    CHECK_EQ(waiting_rows(txn), waiting);
     env_cursor_close(rows);
     env_abort(txn);
 }

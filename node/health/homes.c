@@ -1,0 +1,94 @@
+#include "node/health/homes.h"
+
+#include <string.h>
+
+#include "base/text.h"
+#include "proto/record_age.h"
+#include "proto/words.h"
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* A feed may know only the nodes of its own site. */
+static bool nodes_were_stopped(const struct observation *o, const char *site)
+{
+    bool stopped = false;
+    for (const struct observed_node *n = o->nodes; n < o->nodes + o->nodes_n; n++) {
+        if (strcmp(n->site, site) == 0) {
+            if (n->state != NODE_STOPPING) {
+                return false;
+            }
+            stopped = true;
+        }
+    }
+    return stopped;
+}
+
+/* 0: the feed reports, or an operator has caused its silence. */
+static uint64_t silence_ms(const struct observation *o, const Mq__StatusView *v,
+                           const struct mail_sum *x, const Mq__FeedView *feed)
+{
+    if ((feed != NULL && (!feed->silent || feed->status->stopping)) ||
+        nodes_were_stopped(o, x->site)) {
+        return 0;
+    }
+    /* This node may have just started, or only its own link to that site is cut. */
+    return least(feed != NULL ? feed->age_ms : o->nodes[o->self].up_ms,
+                 record_ms_since(v, x->heard_ms));
+}
+
+static void advise(const struct mail_sum *x, const Mq__FeedView *feed, bool dovecot,
+                   struct finding *at)
+{
+    struct sentence s;
+    const char *host = text_word(feed != NULL ? feed->status->host : "", "its host");
+    finding_next(at, &s);
+    sentence_add(&s, dovecot ? "start Dovecot on %s" : "if %s runs, start mailfeed there", host);
+    if (feed != NULL && feed->status->copy_to[0] == '\0') {
+        return;
+    }
+    sentence_add(&s,
+                 ". To serve this mail from its copy, keep that host off, and: clusterctl "
+                 "home set --store %s --to %s --plan",
+                 text_word(x->store, "STORE"),
+                 text_word(feed != NULL ? feed->status->copy_to : "", "STORE"));
+}
+
+static void judge_store(const struct observation *o, const Mq__StatusView *v,
+                        const struct mail_sum *x, struct findings *f)
+{
+    char name[TEXT_NAME_SIZE], span[SPAN_TEXT_SIZE];
+    struct sentence s;
+    const Mq__FeedView *feed = record_feed(v, x->store);
+    const Mq__FeedProblem *dovecot =
+        feed != NULL ? record_feed_problem(feed->status, PROBLEM_DOVECOT) : NULL;
+    uint64_t ms =
+        dovecot != NULL ? record_ms_since(v, dovecot->since_ms) : silence_ms(o, v, x, feed);
+    if (ms <= v->delay_max_ms) {
+        return;
+    }
+    bool sure = dovecot != NULL && !feed->silent;
+    struct finding *at = findings_add(f, FINDING_HOME_DOWN, SEVERITY_RED, x->store);
+    at->since_ms = ms;
+    at->users = x->homes;
+    finding_text(at, &s);
+    sentence_add(&s, "%s %s%s no mail. Store %s is %s home, and %s for %s",
+                 COUNT(x->homes, "user", "users"), sure ? "" : "probably ",
+                 x->homes == 1 ? "has" : "have", text_name(x->store, name),
+                 x->homes == 1 ? "the" : "their",
+                 dovecot != NULL ? "its Dovecot has not answered" : "its host has been silent",
+                 span_format(ms, span));
+    advise(x, feed, sure, at);
+}
+
+void homes_judge(const struct observation *o, const Mq__StatusView *v, const struct mail_sums *sums,
+                 struct findings *f)
+{
+    for (unsigned i = 0; v->quorum && i < sums->stores_n; i++) {
+        if (sums->stores[i].homes > 0 && sums->stores[i].store[0] != '\0') {
+            judge_store(o, v, &sums->stores[i], f);
+        }
+    }
+}
