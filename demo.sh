@@ -159,6 +159,7 @@ for site in beijing shanghai; do
         printf '[dovecot]\nconfig = %s\nusers_file = %s\n' "$DOVECOT_CONF" "$DOVECOT_USERS_FILE"
         printf 'sweep_interval = 1s\nhints = 127.0.0.1:%s\n' "${HINT_PORT[$site]}"
         printf '[postfix]\nenabled = yes\nconfig_directories = %s\ninterval = 1s\n' "$POSTFIX_CONF"
+        printf '[feed]\nstate_directory = %s\n' "$D/state-$site"
         printf '[copy]\nto = %s@127.0.0.1:%s\nlisten = 127.0.0.1:%s\n' "${OTHER_SITE[$site]}" \
             "${COPY_PORT[${OTHER_SITE[$site]}]}" "${COPY_PORT[$site]}"
         printf 'kept_directory = %s\n' "$D/$site/kept"

@@ -382,7 +382,8 @@ const struct command commands[] = {
      .text = "Use this when a user was assigned to the wrong shard, or by a mistyped name. The "
              "mailboxes and dictionary entries of the user go out of the record; the mail itself "
              "is not touched. If a mail host still has the user, it reports the user again, as a "
-             "new one.\n\n"
+             "new one. The home does not move. If it was moved before, clusterctl status asks you "
+             "to confirm it.\n\n"
              "A user whose mail was deleted everywhere is removed without this command, after 30 "
              "days. With - for USER the command reads names from standard input, one on each line.",
      .args = "USER",

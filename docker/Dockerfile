@@ -59,6 +59,7 @@ RUN apt-get update -qq && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* && \
     useradd --system --uid 5000 --user-group --home-dir /srv/mail --shell /usr/sbin/nologin vmail && \
     useradd --system --user-group --shell /usr/sbin/nologin mailfeed && \
+    install -d -o mailfeed -g mailfeed -m 700 /var/lib/mailfeed && \
     install -d -o vmail -g vmail -m 700 /srv/mail
 
 FROM mail AS host

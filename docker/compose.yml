@@ -83,6 +83,7 @@ services:
     networks: [beijing]
     volumes:
       - conf-mail-beijing:/etc/mailquorum:ro
+      - feed-beijing:/var/lib/mailfeed
       - mail-beijing:/srv/mail
       - dovecot-beijing:/run/dovecot
       - queue-beijing:/var/spool/postfix
@@ -114,6 +115,7 @@ services:
     networks: [shanghai]
     volumes:
       - conf-mail-shanghai:/etc/mailquorum:ro
+      - feed-shanghai:/var/lib/mailfeed
       - mail-shanghai:/srv/mail
       - dovecot-shanghai:/run/dovecot
       - queue-shanghai:/var/spool/postfix
@@ -180,5 +182,7 @@ volumes:
   mail-shanghai: {}
   dovecot-beijing: {}
   dovecot-shanghai: {}
+  feed-beijing: {}
+  feed-shanghai: {}
   queue-beijing: {}
   queue-shanghai: {}

@@ -352,6 +352,7 @@ static void run_visit(struct feed *f, enum turn_lane lane)
     slot->lane = lane;
     f->running++;
     f->running_sick += lane == TURN_SICK;
+    feed_copy_visits(f, u);
     visit_start(&slot->visit, &f->world, u);
 }
 
@@ -425,6 +426,9 @@ static void on_tick(void *arg, uint64_t monotonic_ms)
     if (f->state == FEED_RUNS && uplink_ready(&f->uplink)) {
         hinted_turn(&f->hinted);
     }
+    if (f->sweep_wanted && feed_copy_alone(f)) {
+        feed_sweep_now(f);
+    }
     feed_copy_tick(f);
     run_visits(f);
     if (f->once && f->state == FEED_RUNS) {
@@ -458,6 +462,7 @@ static void after_sweep(struct feed *f, enum status status, uint64_t took_ms)
         positions_swept(&f->positions, f->sweep.number, f->sweep.started_ms);
         roster_each(&f->roster, not_named, f);
         former_swept(&f->former);
+        feed_copy_swept(f);
         facts_look(&f->facts, &f->roster, f->sweep.number);
         problem_clear(&f->problems, PROBLEM_SWEEP, "");
     } else if (status == STATUS_UNREACHABLE) {
@@ -546,11 +551,16 @@ static void sweep_done(struct sweep *s, enum status status)
 
 static void on_sweep_time(uv_timer_t *t)
 {
-    struct feed *f = t->data;
+    feed_sweep_now(t->data);
+}
+
+void feed_sweep_now(struct feed *f)
+{
     if (f->state != FEED_RUNS || f->sweep.step != SWEEP_IDLE) {
         return;
     }
-    if (!uplink_ready(&f->uplink)) {
+    f->sweep.lists_all = feed_copy_alone(f);
+    if (!uplink_ready(&f->uplink) && !f->sweep.lists_all) {
         f->sweep_wanted = true; /* nothing could be compared or reported: at the next connection */
         return;
     }
@@ -594,6 +604,8 @@ static void on_up(struct uplink *u)
 {
     struct feed *f = u->arg;
     log_info("event=feed.connected node=%s name=%s", uplink_node(u), u->client.server_node);
+    homes_bind(&f->homes, &u->client.cluster);
+    problem_clear(&f->problems, PROBLEM_CLUSTER, uplink_node(u));
     subscribe(f);
     if (f->state == FEED_RUNS) {
         feed_status_send(&f->status);
@@ -610,6 +622,16 @@ static void on_down(struct uplink *u, const char *why)
     if (f->state == FEED_RUNS) {
         log_warn("event=feed.disconnected node=%s why=\"%s\"", uplink_node(u), why);
     }
+}
+
+static void on_foreign(struct uplink *u)
+{
+    struct feed *f = u->arg;
+    if (problem_find(&f->problems, PROBLEM_CLUSTER, uplink_node(u)) == NULL) {
+        log_error("event=feed.other_cluster message=MQ-FEED-CLUSTER node=%s", uplink_node(u));
+    }
+    problem_raise(&f->problems, PROBLEM_CLUSTER, uplink_node(u), clock_wall_ms(&clock_system),
+                  &(struct problem_facts){.names = {uplink_node(u)}});
 }
 
 static void on_event(struct uplink *u, const Mq__Event *event)
@@ -658,7 +680,12 @@ static enum status read_certificate(struct feed *f, struct error *e)
         tls_context_free(fresh);
         return s;
     }
-    tls_context_free(f->tls); /* a connection keeps its own */
+    list_each(at, &f->connections->connections) /* from its handshake on, each keeps its own */
+    {
+        struct connection *dials = container_of(at, struct connection, link);
+        dials->context = dials->context == f->tls ? fresh : dials->context;
+    }
+    tls_context_free(f->tls);
     f->tls = fresh;
     return OK;
 }
@@ -681,6 +708,7 @@ static void reload_certificates(struct feed *f)
                  (unsigned long long)tls_context_identity(f->tls)->expires_ms);
     }
     uplink_reload(&f->uplink, f->tls);
+    connection_close_revoked(f->connections);
 }
 
 /* ---- the end ---- */
@@ -854,6 +882,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     roster_init(&f->roster, (uint32_t)config->users_max);
     enum status s = read_revoked(f, e);
     s = s == OK && f->tls != NULL ? tls_context_revoke(f->tls, &f->revoked, e) : s;
+    s = s == OK ? feed_copy_open(f, e) : s;
     if (s != OK) {
         return s;
     }
@@ -884,6 +913,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     f->swept = !config->dovecot;
     f->uplink.up = on_up;
     f->uplink.down = on_down;
+    f->uplink.foreign = on_foreign;
     f->uplink.event = on_event;
     f->uplink.stopped = on_uplink_stopped;
     f->uplink.arg = f;
@@ -891,10 +921,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     if (s != OK) {
         return error_set(e, s, "out of memory");
     }
-    s = feed_copy_start(f, e);
-    if (s != OK) {
-        return s;
-    }
+    feed_copy_start(f);
     must(uv_timer_init(f->loop, &f->sweep_timer) == 0);
     must(uv_timer_init(f->loop, &f->stop_timer) == 0);
     f->sweep_timer.data = f->stop_timer.data = f;

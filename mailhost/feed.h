@@ -8,8 +8,8 @@
  * changes meanwhile. A user whose visit failed waits for the next sweep, longer each time, in a
  * lane of its own (turn.h), so that the others do not wait for it. Signs of recovery (sweep.h) and
  * `clusterctl mailbox touch` end its waiting. When another feed holds the lease of a user, the feed
- * tries again after a while. Nothing is kept on this host: after any crash the cluster's cursors
- * say where to go on.
+ * tries again after a while. After any crash the cluster's cursors say where to go on. This host
+ * keeps only its cluster, its partner and the homes (mailhost/copy/homes.h).
  *
  * SIGTERM and SIGINT end the feed: it begins no new visit, gives those under way FEED_STOP_MS,
  * releases its leases, and closes the connection. With `once` it ends after one sweep and all its
@@ -43,6 +43,7 @@
 #define FEED_QUICK_MS        200u  /* until a quick visit; the copying goes first */
 #define FEED_MISLED_MAX      2u
 #define FEED_ONCE_TRIES      3u
+#define FEED_LISTEN_MS       5000u /* between two tries to open the copy port */
 #define FEED_NOTIFY_MS       5000u
 #define FEED_NOTIFY_TEXT_MAX 300u
 /* So many failures of one user in a row are a problem. One may be a server that restarts. */
@@ -69,7 +70,7 @@ struct feed {
     uv_loop_t *loop;
     struct loop *connections; /* the same, for connections with other feeds */
     struct feed_config config;
-    struct revoked revoked;  /* nodes' certificates that are refused */
+    struct revoked revoked;  /* certificates that are refused */
     struct tls_context *tls; /* for new connections; NULL without TLS nodes */
     struct uplink uplink;
     struct visit_world world;
@@ -82,6 +83,11 @@ struct feed {
     struct stuck stuck;
     struct queue_set queues;
     char partner[SETTING_ITEM_MAX]; /* STORE@host:port, as it is in use; empty: none */
+    struct homes homes;
+    uint64_t listen_again_ms; /* the gate does not listen yet */
+    /* The last sweep that began early, because the partner named a user whom we do not know. */
+    uint64_t early_sweep_ms;
+    uint32_t early_sweep_users;
     struct copier copier;
     struct gate gate;
     struct takeover takeover;
@@ -109,7 +115,7 @@ struct feed {
 };
 
 /* loop: with feed_loop_ops, and f for its argument. config is copied, tls is taken, also when this
- * fails. NO_MEMORY, or an error of revoked_read(), tls_context_revoke() or gate_start(). */
+ * fails. NO_MEMORY, or an error of revoked_read(), tls_context_revoke() or homes_open(). */
 enum status feed_start(struct feed *f, struct loop *loop, const struct feed_config *config,
                        struct tls_context *tls, bool once, struct error *e);
 extern const struct loop_ops feed_loop_ops;
@@ -117,8 +123,15 @@ void feed_stop(struct feed *f);
 void feed_take_hint(struct feed *f, const char *user, enum user_hint hint);
 /* The user is visited after this time, or when its patience ends. */
 void feed_enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms);
-/* feed_copy.c: the copying of mail. NO_MEMORY, or an error of gate_start(). */
-enum status feed_copy_start(struct feed *f, struct error *e);
+/* The next sweep begins at once, unless one is under way. */
+void feed_sweep_now(struct feed *f);
+/* feed_copy.c: the copying of mail. An error of homes_open(). */
+enum status feed_copy_open(struct feed *f, struct error *e);
+void feed_copy_start(struct feed *f);
+/* True while the feed copies mail, and the record does not answer. */
+bool feed_copy_alone(const struct feed *f);
+void feed_copy_swept(struct feed *f);
+void feed_copy_visits(struct feed *f, struct feed_user *u);
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v);
 /* true: this has dealt with the hint. */
 bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint);

@@ -1,9 +1,11 @@
-/* Joins the copier and the gate (mailhost/copy/) with the feed. A delivered message is copied at
- * once. A visit finds the other changes. */
+/* Joins the copier, the gate and the homes (mailhost/copy/) with the feed. A delivered message is
+ * copied at once, and any other change when a visit has reported it. While the record does not
+ * answer, no visit ends. Then hints and sweeps mark the users for the copier themselves. */
 #include "mailhost/feed.h"
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/cluster_settings.h"
 #include "base/log_line.h"
 
@@ -12,15 +14,41 @@ static bool copies(const struct feed *f)
     return f->config.copy_store[0] != '\0' && f->copier.lanes_n > 0 && f->state == FEED_RUNS;
 }
 
+/* The watch needs a moment to see a new user. The other gate asks the record meanwhile. */
+static bool is_at_home(const struct feed *f, const struct feed_user *u)
+{
+    const struct home_user *known = homes_find(&f->homes, u->name);
+    return known != NULL ? strcmp(known->home.store, f->config.store) == 0 : u->leads;
+}
+
+static void mark(struct feed *f, struct feed_user *u, enum copy_reason why)
+{
+    u->copy.important = feed_config_is_important(&f->config, u->name);
+    copier_mark(&f->copier, &u->copy, why);
+}
+
+/* ---- visits, hints and sweeps ---- */
+
+void feed_copy_visits(struct feed *f, struct feed_user *u)
+{
+    u->home_elsewhere = homes_find(&f->homes, u->name) != NULL && !is_at_home(f, u);
+}
+
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v)
 {
     u->copy.important = feed_config_is_important(&f->config, u->name);
-    if (!copies(f)) {
+    if (v->homeless) {
+        homes_forgotten(&f->homes, u->name);
+    }
+    if (!copies(f) || (v->end == VISIT_UNANSWERED && !v->reported)) {
         return;
+    }
+    if (u->mailboxes_n > 0 && homes_find(&f->homes, u->name) == NULL) {
+        homes_ask(&f->homes, u->name); /* the watch may have passed before we knew the name */
     }
     u->misled = v->reported ? 0 : u->misled + (v->dovecot != NULL && !u->copier_looks);
     u->copier_looks = false;
-    if (v->end == VISIT_UNKNOWN_USER || !u->leads) {
+    if (v->end == VISIT_UNKNOWN_USER || !is_at_home(f, u)) {
         copier_forget(&f->copier, &u->copy);
         return;
     }
@@ -44,14 +72,43 @@ bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
     if (copies(f) && hint == HINT_TOUCH) {
         copier_touch(&f->copier, &u->copy);
     }
-    if (!copies(f) || hint != HINT_MAIL || !u->leads || u->failures > 0 ||
+    if (feed_copy_alone(f) && is_at_home(f, u)) {
+        mark(f, u, COPY_CHANGED);
+        return false;
+    }
+    if (!copies(f) || hint != HINT_MAIL || !is_at_home(f, u) || u->failures > 0 ||
         u->misled >= FEED_MISLED_MAX) {
         return false;
     }
-    copier_mark(&f->copier, &u->copy, COPY_CHANGED);
+    mark(f, u, COPY_CHANGED);
     visit_quickly(f, u);
     return true;
 }
+
+bool feed_copy_alone(const struct feed *f)
+{
+    return copies(f) && homes_alone(&f->homes);
+}
+
+/* A user differs from the record until it answers again. So only a new listing is a change. */
+static void mark_unreported(void *arg, struct feed_user *u)
+{
+    struct feed *f = arg;
+    if (u->seen == f->sweep.number && u->pending_since_ms != 0 && u->listed != 0 &&
+        u->listed != u->listed_copied && is_at_home(f, u)) {
+        mark(f, u, u->loaded || u->listed_copied != 0 ? COPY_CHANGED : COPY_UNKNOWN);
+        u->listed_copied = u->listed;
+    }
+}
+
+void feed_copy_swept(struct feed *f)
+{
+    if (feed_copy_alone(f)) {
+        roster_each(&f->roster, mark_unreported, f);
+    }
+}
+
+/* ---- what copier and gate ask ---- */
 
 static void name_here(struct copier *c, char *name)
 {
@@ -111,65 +168,175 @@ static bool is_reported(struct gate *g, const char *user)
     return f->swept && (u == NULL || u->clean_ms != 0 || u->pending_since_ms == 0);
 }
 
-/* From now on the user's losses here are those of a home. */
+/* The other site may see a new user some seconds before we do. So the next sweep begins early. A
+ * partner that names strangers gets one such sweep in an interval. */
+static bool reads_users(struct feed *f)
+{
+    uint64_t now_ms = uv_now(f->loop);
+    if (f->sweep.step == SWEEP_IDLE && (f->roster.users_n != f->early_sweep_users ||
+                                        now_ms >= f->early_sweep_ms + f->status.interval_ms)) {
+        f->early_sweep_ms = now_ms;
+        f->early_sweep_users = f->roster.users_n;
+        feed_sweep_now(f);
+    }
+    return f->sweep_wanted || (f->sweep.step != SWEEP_IDLE && f->sweep.step <= SWEEP_USERS);
+}
+
+static bool is_our_cluster(struct feed *f, ProtobufCBinaryData id)
+{
+    const struct feed_config *c = &f->config;
+    if (id.len == sizeof(c->cluster) && memcmp(id.data, c->cluster.bytes, id.len) == 0) {
+        problem_clear(&f->problems, PROBLEM_CLUSTER, "");
+        return true;
+    }
+    if (problem_find(&f->problems, PROBLEM_CLUSTER, "") == NULL) {
+        log_error("event=gate.other_cluster message=MQ-FEED-CLUSTER store=%s", c->copy_store);
+    }
+    problem_raise(&f->problems, PROBLEM_CLUSTER, "", clock_wall_ms(&clock_system),
+                  &(struct problem_facts){.cause = CAUSE_PARTNER, .names = {c->copy_store}});
+    return false;
+}
+
+/* Dovecot may take another spelling for one of our own users. So the name must be in our list, byte
+ * for byte. The roster also has former users, whom the last sweep did not name. */
+static enum mail_end admit(struct gate *g, const Mq__MailBegin *m, uint64_t since_ms)
+{
+    struct feed *f = g->arg;
+    const struct feed_user *u = roster_find(&f->roster, m->user);
+    if (uuid_zero(&f->config.cluster)) {
+        return MAIL_END_AGAIN; /* this feed has never met a node */
+    }
+    if (!is_our_cluster(f, m->cluster)) {
+        return MAIL_END_OTHER_CLUSTER;
+    }
+    if (u == NULL || u->seen == 0 || (int32_t)(u->seen - f->positions.sweep) < 0) {
+        bool has_list = f->positions.sweep != 0;
+        return reads_users(f) ? MAIL_END_AGAIN : has_list ? MAIL_END_NO_USER : MAIL_END_FAILED;
+    }
+    return homes_admit(&f->homes, m->user, f->config.copy_store, since_ms);
+}
+
+/* ---- homes ---- */
+
+static bool has_shard(void *arg, shard_id shard)
+{
+    return ((struct feed *)arg)->positions.shards[shard].known;
+}
+
+static bool has_user(void *arg, const char *user)
+{
+    return roster_find(&((struct feed *)arg)->roster, user) != NULL;
+}
+
+static void on_home_changed(void *arg, const struct home_user *home)
+{
+    struct feed *f = arg;
+    struct feed_user *u = roster_find(&f->roster, home->name);
+    if (home->home.closed || strcmp(home->home.store, f->config.copy_store) != 0) {
+        (void)gate_clear(&f->gate, home->name);
+    }
+    if (u == NULL || !copies(f)) {
+        return;
+    }
+    if (!is_at_home(f, u)) {
+        copier_forget(&f->copier, &u->copy);
+    } else if (u->loaded && u->copy.state == COPY_IDLE && u->copy.copied_ms == 0) {
+        mark(f, u, COPY_UNKNOWN);
+    }
+}
+
+/* The record takes the user's losses here for deletions after the next report, so that one is made
+ * at once. */
 static void on_taken(struct takeover *t, const char *user)
 {
     struct feed *f = t->arg;
     struct feed_user *u = roster_find(&f->roster, user);
-    if (u != NULL) {
+    if (u != NULL && f->state == FEED_RUNS) {
         u->leads = true;
         u->raised_ms = uv_now(f->loop);
+        compare_in_full(u);
+        feed_enqueue(f, u, 0);
     }
-    feed_take_hint(f, user, HINT_EVENT);
 }
 
 /* ---- the partner ---- */
-
-/* The copier and the gate stay from the first partner on. */
-static enum status open_ends(struct feed *f, struct error *e)
-{
-    if (f->copier.lanes_n == 0) {
-        if (copier_start(&f->copier) != OK) {
-            return error_set(e, STATUS_NO_MEMORY, "out of memory");
-        }
-        for (uint64_t i = 0; i < f->config.imap_children_max; i++) {
-            dsync_init(&f->slots[i].dovecot, f->loop, &f->config);
-        }
-    }
-    return f->gate.acceptor.open ? OK : gate_start(&f->gate, e);
-}
 
 static void begin_again(void *arg, struct feed_user *u)
 {
     struct feed *f = arg;
     copier_forget(&f->copier, &u->copy);
-    if (copies(f) && u->leads) {
-        copier_mark(&f->copier, &u->copy, COPY_UNKNOWN);
+    if (copies(f) && u->mailboxes_n > 0 && is_at_home(f, u)) {
+        mark(f, u, COPY_UNKNOWN);
     }
 }
 
-/* The cluster may switch copying off, but it cannot replace a partner that the file names. */
-static void on_partner(void *arg, const char *to)
+/* The cluster may switch copying off, but it cannot replace a partner that the file names. The
+ * copier stays from the first partner on. */
+static void follow_partner(struct feed *f, const char *to)
 {
-    struct feed *f = arg;
-    struct error e = {0};
     to = strcmp(to, COPY_OFF) == 0 ? "" : f->config.copy_to[0] != '\0' ? f->config.copy_to : to;
     if (f->state != FEED_RUNS || strlen(to) >= sizeof(f->partner)) {
         return;
     }
-    if (feed_config_pair(&f->config, to) && open_ends(f, &e) != OK) {
-        log_error("event=copy.not_started why=\"%s\" then=\"it is tried again\"", e.text);
+    if (feed_config_pair(&f->config, to) && f->copier.lanes_n == 0) {
+        if (copier_start(&f->copier) != OK) {
+            log_error("event=copy.not_started why=\"out of memory\" then=\"it is tried again\"");
+            return;
+        }
+        for (uint64_t i = 0; i < f->config.imap_children_max; i++) {
+            dsync_init(&f->slots[i].dovecot, f->loop, &f->config);
+        }
     }
     if (strcmp(f->partner, to) != 0 && f->copier.lanes_n > 0) {
         log_info("event=copy.partner to=\"%s\"", to);
         snprintf(f->partner, sizeof(f->partner), "%s", to);
+        problem_clear(&f->problems, PROBLEM_CLUSTER, "");
         gate_hang_up(&f->gate);
         copier_redial(&f->copier);
         roster_each(&f->roster, begin_again, f);
     }
 }
 
-enum status feed_copy_start(struct feed *f, struct error *e)
+static void on_partner(void *arg, const char *to)
+{
+    struct feed *f = arg;
+    homes_keep_partner(&f->homes, to, f->status.settings_version);
+    follow_partner(f, to);
+}
+
+/* Any user of this host can take the port first. The feed does all its other work meanwhile. */
+static void open_gate(struct feed *f)
+{
+    struct error e = {0};
+    f->listen_again_ms = uv_now(f->loop) + FEED_LISTEN_MS;
+    if (!copies(f) || gate_start(&f->gate, &e) == OK) {
+        f->listen_again_ms = 0;
+        problem_clear(&f->problems, PROBLEM_COPY_PORT, "");
+        return;
+    }
+    if (problem_find(&f->problems, PROBLEM_COPY_PORT, "") == NULL) {
+        log_error("event=gate.not_started message=MQ-COPY-PORT why=\"%s\"", e.text);
+    }
+    problem_raise(&f->problems, PROBLEM_COPY_PORT, "", clock_wall_ms(&clock_system),
+                  &(struct problem_facts){.names = {f->config.copy_listen}});
+}
+
+/* ---- begin and end ---- */
+
+enum status feed_copy_open(struct feed *f, struct error *e)
+{
+    f->homes.loop = f->loop;
+    f->homes.config = &f->config;
+    f->homes.uplink = &f->uplink;
+    f->homes.problems = &f->problems;
+    f->homes.has_shard = has_shard;
+    f->homes.has_user = has_user;
+    f->homes.changed = on_home_changed;
+    f->homes.arg = f;
+    return homes_open(&f->homes, e);
+}
+
+void feed_copy_start(struct feed *f)
 {
     f->copier.loop = f->gate.loop = f->connections;
     f->copier.config = f->gate.config = &f->config;
@@ -179,6 +346,7 @@ enum status feed_copy_start(struct feed *f, struct error *e)
     f->copier.look = look;
     f->gate.name_here = gate_name_here;
     f->copier.uplink = f->gate.uplink = &f->uplink;
+    f->gate.admit = admit;
     f->gate.copied = on_copied;
     f->gate.reported = is_reported;
     f->copier.arg = f->gate.arg = f;
@@ -186,16 +354,18 @@ enum status feed_copy_start(struct feed *f, struct error *e)
                                     .config = &f->config,
                                     .uplink = &f->uplink,
                                     .gate = &f->gate,
-                                    .positions = &f->positions,
+                                    .homes = &f->homes,
+                                    .problems = &f->problems,
                                     .taken = on_taken,
                                     .arg = f};
     if (f->once || !f->config.dovecot) {
-        return OK;
+        return;
     }
     f->status.throttle = &f->copier.throttle;
     f->status.partner = on_partner;
-    memcpy(f->partner, f->config.copy_to, sizeof(f->partner));
-    return f->partner[0] != '\0' ? open_ends(f, e) : OK;
+    f->status.settings_version = f->homes.partner_version;
+    follow_partner(f, f->homes.partner);
+    open_gate(f);
 }
 
 void feed_copy_turn(void *feed)
@@ -206,8 +376,14 @@ void feed_copy_turn(void *feed)
 void feed_copy_tick(struct feed *f)
 {
     copier_tick(&f->copier);
-    if (f->config.dovecot && !f->once) {
-        takeover_tick(&f->takeover);
+    if (f->once || f->state == FEED_CLOSING) {
+        return;
+    }
+    homes_tick(&f->homes);
+    takeover_tick(&f->takeover);
+    gate_tick(&f->gate);
+    if (!f->gate.acceptor.open && uv_now(f->loop) >= f->listen_again_ms) {
+        open_gate(f);
     }
 }
 
@@ -226,4 +402,5 @@ void feed_copy_deinit(struct feed *f)
     takeover_deinit(&f->takeover);
     copier_deinit(&f->copier);
     gate_deinit(&f->gate);
+    homes_deinit(&f->homes);
 }

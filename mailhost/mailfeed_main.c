@@ -52,6 +52,7 @@ static const struct program program = {
               {"78", "configuration"}},
     .files = {{CONFIG_FILE, "the configuration"},
               {"/etc/dovecot/conf.d/zz-mailquorum.conf", "the file of mailfeed configure"},
+              {"/var/lib/mailfeed/homes", "the cluster, the partner and the home of each user"},
               {"/var/lib/mailquorum-kept", "the copies of deleted mail"}},
     .see_also = {"clusterctl(1)", "mailfeed.conf(5)", "mailquorumd(8)"},
     .file_name = "mailfeed.conf",
@@ -83,6 +84,20 @@ static int open_helper(const struct feed_config *config, const char *socket)
                 socket != NULL ? socket : "", strerror(errno));
     }
     return helper;
+}
+
+/* --once copies nothing, and may run beside the feed that has the directory. */
+static enum status open_state(struct feed_config *c, bool once, struct error *e)
+{
+    const char *of_systemd = getenv("STATE_DIRECTORY");
+    if (c->state_directory[0] == '\0' && of_systemd != NULL) {
+        snprintf(c->state_directory, sizeof(c->state_directory), "%s", of_systemd);
+    }
+    if (once || c->state_directory[0] == '\0') {
+        c->state_directory[0] = '\0';
+        return OK;
+    }
+    return state_file_open(c->state_directory, c->user, &c->state, e);
 }
 
 static int run(const struct feed_config *config, struct tls_context *tls, bool once)
@@ -201,8 +216,9 @@ int main(int argc, char **argv)
         printf("%s: ok\n", file);
         return 0;
     }
-    /* The key is read. Nothing from here on needs root. */
-    if (config.user[0] != '\0' && helper_give_up_rights(config.user, config.postfix, &e) != OK) {
+    /* The key is read. Nothing after the state directory needs root. */
+    if (open_state(&config, once, &e) != OK ||
+        (config.user[0] != '\0' && helper_give_up_rights(config.user, config.postfix, &e) != OK)) {
         fprintf(stderr, "mailfeed: %s\n", e.text);
         tls_context_free(tls);
         return EXIT_CONFIG;

@@ -1,93 +1,72 @@
-/* One user's steps; advance() decides what comes next. */
+/* Each step ends in advance(), which asks takeover_plan() for the next one. */
 #include "mailhost/takeover.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/clock.h"
 #include "base/log_line.h"
 #include "mailhost/dovecot/doveadm.h"
 
-static void advance(struct takeover_user *u);
-
-/* ---- the end of a user's turn ---- */
-
-static void over(struct takeover_user *u, enum status status, const char *what)
-{
-    if (status != OK) {
-        log_warn("event=home.not_taken user=%s step=%d status=%s why=\"%s\"", u->name, u->step,
-                 status_name(status), what);
-        u->takeover->failed_n++;
-    } else {
-        log_info("event=home.taken user=%s generation=%llu mailboxes=%u", u->name,
-                 (unsigned long long)u->generation, u->boxes_n);
-        u->takeover->taken_n++;
-        u->takeover->taken(u->takeover, u->name);
-    }
-    while (u->boxes_n > 0) {
-        free(u->boxes[--u->boxes_n].name);
-    }
-    free(u->boxes);
-    u->boxes = NULL;
-    u->step = TAKEOVER_IDLE;
-}
+static void advance(struct takeover_user *u, enum status status);
 
 /* ---- what this store has ---- */
 
 static void on_row(void *arg, const struct listing_row *row)
 {
     struct takeover_user *u = arg;
-    struct takeover_box *boxes = realloc(u->boxes, (u->boxes_n + 1) * sizeof(*boxes));
+    struct takeover_box *boxes = realloc(u->boxes, (u->facts.listed + 1) * sizeof(*boxes));
     char *name = boxes != NULL ? strdup(row->name) : NULL;
     u->boxes = boxes != NULL ? boxes : u->boxes;
     if (name == NULL || row->has != LISTING_HAS_STATUS) {
+        u->status = name == NULL ? STATUS_NO_MEMORY : STATUS_MALFORMED;
         free(name);
-        u->failed = name == NULL ? STATUS_NO_MEMORY : STATUS_MALFORMED;
         return;
     }
-    u->boxes[u->boxes_n++] =
-        (struct takeover_box){row->guid, row->uidnext, row->highestmodseq, name};
+    u->boxes[u->facts.listed++] = (struct takeover_box){
+        .guid = row->guid, .uidnext = row->uidnext, .modseq = row->highestmodseq, .name = name};
 }
 
 static void on_listing(struct child *c, const uint8_t *data, size_t size)
 {
     struct takeover_user *u = c->arg;
     enum status s = listing_input(&u->listing, data, size);
-    u->failed = s != OK ? s : u->failed;
+    u->status = s != OK ? s : u->status;
 }
 
 static void on_listed(struct child *c)
 {
     struct takeover_user *u = c->arg;
     listing_end(&u->listing);
-    if (doveadm_continue_public(c, u->takeover->loop, u->takeover->config, u->name)) {
+    if (doveadm_continue_public(c, u->takeover->loop, u->takeover->config, u->user->name)) {
         return;
     }
     bool whole = doveadm_listing_whole(c) && u->listing.bad == 0;
     listing_deinit(&u->listing);
-    u->failed = u->failed == OK && !whole ? STATUS_IO : u->failed;
-    advance(u);
+    advance(u, u->status == OK && !whole ? STATUS_IO : u->status);
 }
 
-static void list(struct takeover_user *u)
+static enum status list(struct takeover_user *u)
 {
+    u->status = OK;
     u->child.output = on_listing;
     u->child.ended = on_listed;
     u->child.arg = u;
     listing_init(&u->listing, on_row, u);
     enum status s = doveadm_start(&u->child, u->takeover->loop, u->takeover->config, DOVEADM_STATUS,
-                                  u->name, -1);
+                                  u->user->name, -1);
     if (s != OK) {
         listing_deinit(&u->listing);
-        over(u, s, "its mailboxes could not be listed");
     }
+    return s;
 }
 
 /* ---- what others have given out ---- */
 
 static struct takeover_box *find_box(struct takeover_user *u, ProtobufCBinaryData guid)
 {
-    for (uint32_t i = 0; i < u->boxes_n && guid.len == sizeof(struct uuid); i++) {
+    for (uint32_t i = 0; i < u->facts.listed && guid.len == sizeof(struct uuid); i++) {
         if (memcmp(u->boxes[i].guid.bytes, guid.data, guid.len) == 0) {
             return &u->boxes[i];
         }
@@ -100,14 +79,17 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     struct takeover_user *u = r->arg;
     for (size_t i = 0; i < result->n_mailboxes; i++) {
         const Mq__Mailbox *m = result->mailboxes[i];
+        const Mq__StoreCursor *here = user_record_store(m, u->takeover->config->store);
         struct takeover_box *b = find_box(u, m->guid);
-        bool here = user_record_store(m, u->takeover->config->store) != NULL;
-        u->recorded = u->recorded || here || u->boxes_n == 0;
-        u->found = u->found || (here && b != NULL);
+        u->facts.recorded++;
+        u->facts.reported += here != NULL;
+        u->facts.found += here != NULL && b != NULL;
         for (size_t k = 0; b != NULL && k < m->n_stores; k++) {
             const Mq__StoreCursor *c = m->stores[k];
-            b->uidnext = c->uidnext > b->uidnext ? c->uidnext : b->uidnext;
-            b->modseq = c->modseq > b->modseq ? c->modseq : b->modseq;
+            if (c != here) {
+                b->others_uidnext = c->uidnext > b->others_uidnext ? c->uidnext : b->others_uidnext;
+                b->others_modseq = c->modseq > b->others_modseq ? c->modseq : b->others_modseq;
+            }
         }
     }
     return true;
@@ -115,13 +97,7 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 
 static void on_record(struct user_record *r, enum status status)
 {
-    struct takeover_user *u = r->arg;
-    u->failed = status;
-    if (status == OK && u->recorded && !u->found) { /* doveadm calls that a success */
-        over(u, STATUS_NOT_FOUND, "this store has none of the user's mailboxes; is it mounted?");
-        return;
-    }
-    advance(u);
+    advance(r->arg, status);
 }
 
 /* ---- new numbers ---- */
@@ -129,202 +105,197 @@ static void on_record(struct user_record *r, enum status status)
 static void on_raised(struct dsync *d)
 {
     struct takeover_user *u = d->arg;
-    u->failed = d->end == DSYNC_OK ? OK : STATUS_IO;
-    u->box_at++;
-    advance(u);
+    u->facts.raised++;
+    advance(u, d->end == DSYNC_OK ? OK : STATUS_IO);
 }
 
-static void raise_next(struct takeover_user *u)
+static enum status raise_next(struct takeover_user *u)
 {
-    const struct takeover_box *b = &u->boxes[u->box_at];
-    uint32_t uidnext =
-        b->uidnext < UINT32_MAX - NUMBERS_UNSEEN ? b->uidnext + NUMBERS_UNSEEN : UINT32_MAX;
-    enum status s =
-        dsync_start_raise(&u->dsync, u->name, b->name, uidnext, b->modseq + NUMBERS_UNSEEN);
-    if (s != OK) {
-        over(u, s, "Dovecot was not asked for new numbers");
-    }
+    const struct takeover_box *b = &u->boxes[u->facts.raised];
+    return dsync_start_raise(
+        &u->dsync, u->user->name, b->name,
+        (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, UINT32_MAX),
+        takeover_plan_number(b->modseq, b->others_modseq, INT64_MAX));
 }
 
 /* ---- the new home ---- */
 
 static void on_confirmed(struct call *c)
 {
-    over(c->arg, c->status, "the cluster has not confirmed it");
+    advance(c->arg, c->status);
 }
 
-static void confirm(struct takeover_user *u)
+static enum status confirm(struct takeover_user *u)
 {
     Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
-    m.user = u->name;
+    uint64_t known = u->user->home.generation;
+    m.user = u->user->name;
     m.store = (char *)u->takeover->config->store;
     m.generation = u->generation;
+    m.known_generation = known < UINT32_MAX ? (uint32_t)known : UINT32_MAX;
     u->confirm = (struct call){.done = on_confirmed, .arg = u};
-    enum status s = user_record_confirm(&u->confirm, u->takeover->uplink, &m);
-    if (s != OK) {
-        over(u, s, "no node answers");
+    return user_record_confirm(&u->confirm, u->takeover->uplink, &m);
+}
+
+/* ---- the steps ---- */
+
+static void failed(struct takeover_user *u, enum takeover_step end, enum status status)
+{
+    static const char *const why[TAKEOVER_TAKEN] = {
+        [TAKEOVER_CLOSES] = "the file of the homes cannot be written",
+        [TAKEOVER_LISTS] = "its mailboxes could not be listed",
+        [TAKEOVER_ASKS] = "the record could not be read",
+        [TAKEOVER_RAISES] = "Dovecot has not raised the numbers of a mailbox",
+        [TAKEOVER_CONFIRMS] = "the cluster has not confirmed it"};
+    struct takeover *t = u->takeover;
+    bool no_copy = end == TAKEOVER_NO_COPY;
+    log_warn("event=home.not_taken user=%s status=%s why=\"%s\"", u->user->name,
+             status_name(no_copy ? STATUS_NOT_FOUND : status),
+             no_copy ? "this store has none of the user's mailboxes" : why[u->facts.step]);
+    u->user->not_before_ms =
+        uv_now(t->loop) + backoff_ms(TAKEOVER_MS, u->user->failures++, TAKEOVER_MS_MAX);
+    if ((no_copy || u->user->failures >= TAKEOVER_PROBLEM_FAILURES) &&
+        (t->named == NULL || t->named == u->user)) {
+        t->named = u->user;
+        t->cause = no_copy ? CAUSE_NO_COPY : CAUSE_NONE;
     }
 }
 
-static void advance(struct takeover_user *u)
+static void over(struct takeover_user *u, enum takeover_step end, enum status status)
 {
-    if (u->failed != OK || u->takeover->stopping) {
-        over(u, u->failed != OK ? u->failed : STATUS_CANCELED, "a step has failed");
-        return;
+    struct takeover *t = u->takeover;
+    if (end == TAKEOVER_TAKEN) {
+        log_info("event=home.taken user=%s mailboxes=%u", u->user->name, u->facts.listed);
+        if (u->user->move_generation == u->generation) { /* else there is a later order */
+            homes_moved(t->homes, u->user);
+        }
+        homes_ask(t->homes, u->user->name);
+        t->taken(t, u->user->name);
+    } else if (end != TAKEOVER_WITHDRAWN) {
+        failed(u, end, status);
     }
-    switch (u->step) {
-        case TAKEOVER_CLEARS:
-            u->step = TAKEOVER_LISTS;
-            list(u);
-            break;
+    while (u->facts.listed > 0) {
+        free(u->boxes[--u->facts.listed].name);
+    }
+    free(u->boxes);
+    u->boxes = NULL;
+    u->user = NULL;
+    u->facts = (struct takeover_facts){0};
+}
+
+static enum status begin_step(struct takeover_user *u)
+{
+    switch (u->facts.step) {
         case TAKEOVER_LISTS:
-            u->step = TAKEOVER_ASKS;
-            user_record_ask(&u->record);
-            break;
+            return list(u);
         case TAKEOVER_ASKS:
-            u->step = TAKEOVER_RAISES;
-            u->box_at = 0;
-            /* fall through */
+            u->record.user = u->user->name;
+            user_record_ask(&u->record);
+            return OK;
         case TAKEOVER_RAISES:
-            if (u->box_at < u->boxes_n) {
-                raise_next(u);
-                break;
-            }
-            u->step = TAKEOVER_CONFIRMS;
-            confirm(u);
-            break;
-        case TAKEOVER_IDLE:
+            return raise_next(u);
         case TAKEOVER_CONFIRMS:
-            break;
+            return confirm(u);
+        default:
+            return OK; /* CLOSES: takeover_tick() looks whether it is done */
     }
+}
+
+static void advance(struct takeover_user *u, enum status status)
+{
+    do {
+        u->facts.failed = status != OK;
+        u->facts.withdrawn = u->takeover->stopping || !list_linked(&u->user->move) ||
+                             u->user->move_generation != u->generation;
+        enum takeover_step next = takeover_plan(&u->facts);
+        if (next >= TAKEOVER_TAKEN) {
+            over(u, next, status);
+            return;
+        }
+        u->facts.step = next;
+        status = begin_step(u);
+    } while (status != OK);
 }
 
 /* ---- who moves here ---- */
 
-static enum status make_users(struct takeover *t)
+static void make_users(struct takeover *t)
 {
-    t->users = t->users != NULL ? t->users : calloc(TAKEOVER_USERS, sizeof(*t->users));
+    t->users = calloc(TAKEOVER_USERS, sizeof(*t->users));
     for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
         struct takeover_user *u = &t->users[i];
-        if (u->takeover != NULL) {
-            continue;
-        }
         u->takeover = t;
-        u->record = (struct user_record){
-            .uplink = t->uplink, .user = u->name, .page = on_page, .done = on_record, .arg = u};
+        u->record =
+            (struct user_record){.uplink = t->uplink, .page = on_page, .done = on_record, .arg = u};
         u->dsync.ended = on_raised;
         u->dsync.arg = u;
         dsync_init(&u->dsync, t->loop, t->config);
     }
-    return t->users != NULL ? OK : STATUS_NO_MEMORY;
 }
 
-/* False: all slots are taken. */
-static bool begin_user(struct takeover *t, const Mq__Home *h)
+static struct takeover_user *slot_of(struct takeover *t, const struct home_user *user)
 {
-    struct takeover_user *free_one = NULL;
-    if (!doveadm_user_valid(h->user) || make_users(t) != OK) {
-        return true;
-    }
     for (unsigned i = 0; i < TAKEOVER_USERS; i++) {
-        struct takeover_user *u = &t->users[i];
-        if (u->step != TAKEOVER_IDLE && strcmp(u->name, h->user) == 0) {
-            return true;
+        if (t->users[i].user == user) {
+            return &t->users[i];
         }
-        free_one = u->step == TAKEOVER_IDLE ? u : free_one;
     }
-    if (free_one != NULL) {
-        snprintf(free_one->name, sizeof(free_one->name), "%s", h->user);
-        free_one->generation = h->generation + 1;
-        free_one->failed = OK;
-        free_one->recorded = free_one->found = false;
-        free_one->step = TAKEOVER_CLEARS;
-    }
-    return free_one != NULL;
+    return NULL;
 }
 
-static void go_on_after(struct takeover *t, const void *user, size_t size)
+/* Each user whom this has looked at goes to the end of the list. */
+static void begin_users(struct takeover *t)
 {
-    t->after_size = size <= sizeof(t->after) ? size : 0;
-    memcpy(t->after, user, t->after_size);
-}
-
-/* The next question begins behind the last user who got a slot. So users who fail again and again
- * keep nobody else waiting. */
-static void take_page(struct takeover *t, const Mq__QueryResult *r)
-{
-    size_t i = 0;
-    while (i < r->n_homes && begin_user(t, r->homes[i])) {
-        go_on_after(t, r->homes[i]->user, strlen(r->homes[i]->user));
-        i++;
-    }
-    if (i == r->n_homes && r->more) {
-        go_on_after(t, r->loss_after.data, r->loss_after.len);
-    } else if (i == r->n_homes) {
-        t->after_size = 0;
-    }
-    t->shard += i == r->n_homes && t->after_size == 0;
-}
-
-static void on_homes(struct call *c)
-{
-    struct takeover *t = c->arg;
-    if (c->status != OK) {
-        t->after_size = 0;
-        t->shard++;
-    } else if (!t->stopping) {
-        take_page(t, c->rows);
+    struct takeover_user *u;
+    for (unsigned i = 0;
+         i < TAKEOVER_LOOKS_MAX && i < t->homes->moving_n && (u = slot_of(t, NULL)) != NULL; i++) {
+        struct home_user *user = container_of(list_pop(&t->homes->moving), struct home_user, move);
+        list_push_back(&t->homes->moving, &user->move);
+        if (user->not_before_ms <= uv_now(t->loop) && slot_of(t, user) == NULL) {
+            u->user = user;
+            u->generation = user->move_generation;
+            advance(u, OK);
+        }
     }
 }
 
-static void ask_shard(struct takeover *t)
+static void say_problem(struct takeover *t)
 {
-    Mq__Query q = MQ__QUERY__INIT;
-    Mq__QueryHomes m = MQ__QUERY_HOMES__INIT;
-    m.store = (char *)t->config->store;
-    m.after = (ProtobufCBinaryData){t->after_size, t->after};
-    m.moving = true;
-    m.limit = TAKEOVER_USERS;
-    q.body_case = MQ__QUERY__BODY_HOMES;
-    q.homes = &m;
-    t->question = (struct call){.shard = t->shard, .done = on_homes, .arg = t};
-    (void)call_start(&t->question, t->uplink, &q.base); /* if not, the next tick asks */
-}
-
-/* All shards were asked. */
-static void pause_begin(struct takeover *t, uint64_t now_ms)
-{
-    bool all_fail = t->failed_n > 0 && t->taken_n == 0;
-    t->pause_ms =
-        all_fail && t->pause_ms > 0 ? backoff_ms(t->pause_ms, 1, TAKEOVER_MS_MAX) : TAKEOVER_MS;
-    t->failed_n = t->taken_n = 0;
-    t->shard = 0;
-    t->next_ms = now_ms + t->pause_ms;
+    t->named = t->named != NULL && list_linked(&t->named->move) ? t->named : NULL;
+    if (t->named == NULL) {
+        problem_clear(t->problems, PROBLEM_TAKEOVER, "");
+        return;
+    }
+    problem_raise(
+        t->problems, PROBLEM_TAKEOVER, "", clock_wall_ms(&clock_system),
+        &(struct problem_facts){
+            .cause = t->cause, .names = {t->named->name}, .numbers = {t->homes->moving_n}});
 }
 
 void takeover_tick(struct takeover *t)
 {
-    uint64_t now_ms = uv_now(t->loop);
-    bool room = t->users == NULL;
-    for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
-        struct takeover_user *u = &t->users[i];
-        if (u->step == TAKEOVER_CLEARS && gate_clear(t->gate, u->name)) {
-            advance(u);
-        }
-        room = room || u->step == TAKEOVER_IDLE;
+    if (t->users == NULL && t->homes->moving_n > 0 && !t->stopping) {
+        make_users(t);
     }
-    if (!room || t->question.waits || t->stopping || now_ms < t->next_ms ||
-        !uplink_ready(t->uplink)) {
+    if (t->users == NULL || t->stopping) {
         return;
     }
-    while (t->shard < SHARDS_MAX && !t->positions->shards[t->shard].known) {
-        t->shard++;
+    if (uplink_ready(t->uplink)) {
+        begin_users(t);
     }
-    if (t->shard < SHARDS_MAX) {
-        ask_shard(t);
-    } else {
-        pause_begin(t, now_ms);
+    for (unsigned i = 0; i < TAKEOVER_USERS; i++) {
+        struct takeover_user *u = &t->users[i];
+        if (u->facts.step != TAKEOVER_CLOSES) {
+            continue;
+        }
+        bool synced = homes_synced(t->homes, u->user);
+        if (!list_linked(&u->user->move) || (!synced && t->homes->file.failed != OK)) {
+            advance(u, t->homes->file.failed);
+        } else if (gate_clear(t->gate, u->user->name) && synced) {
+            advance(u, OK);
+        }
     }
+    say_problem(t);
 }
 
 void takeover_stop(struct takeover *t)

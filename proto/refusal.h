@@ -143,7 +143,8 @@
     X(MOVE_ENTRIES, CONFLICT, "the user has dictionary entries, which a move would lose")          \
     X(MOVE_UNSETTLED, CONFLICT,                                                                    \
       "the stores of the user must be equal first. See clusterctl mailbox list and held list")     \
-    X(MOVE_SILENT, CONFLICT, "a store of the user is silent. See clusterctl store list")
+    X(MOVE_SILENT, CONFLICT, "a store of the user is silent. See clusterctl store list")           \
+    X(STORE_STRANGER, CONFLICT, "this store is not the user's home, its partner or the next home")
 
 enum refusal {
     REFUSAL_NONE,

@@ -83,18 +83,19 @@ enum mail_way {
 /* How a run of the copier of mail ends. */
 enum mail_end {
     MAIL_END_DONE,
-    MAIL_END_AGAIN,        /* done, and the next run has more to do */
-    MAIL_END_WAITS,        /* done. Deletions wait until the copy has reported all new mail */
-    MAIL_END_NOT_KEPT,     /* done. Deletions wait, because the copy could not keep the mail */
-    MAIL_END_DIVERGED,     /* done. The copy has mail that the home never had */
-    MAIL_END_FAILED,       /* by Dovecot of either side */
-    MAIL_END_LOST,         /* the connection between the feeds */
-    MAIL_END_NO_USER,      /* the Dovecot of the copy does not know the user */
-    MAIL_END_NOT_HOME,     /* the record has another home of the user */
-    MAIL_END_NO_HOME,      /* the record has none */
-    MAIL_END_UNSURE,       /* the cluster does not answer, so the gate lets nothing in */
-    MAIL_END_REPLACED,     /* home and copy have different INBOXes */
-    MAIL_END_SAME_STORAGE, /* home and copy are the same files */
+    MAIL_END_AGAIN,         /* done, and the next run has more to do */
+    MAIL_END_WAITS,         /* done. Deletions wait until the copy has reported all new mail */
+    MAIL_END_NOT_KEPT,      /* done. Deletions wait, because the copy could not keep the mail */
+    MAIL_END_DIVERGED,      /* only as the cause of a problem: the copy has mail of its own */
+    MAIL_END_FAILED,        /* by Dovecot of either side */
+    MAIL_END_LOST,          /* the connection between the feeds */
+    MAIL_END_NO_USER,       /* the Dovecot or the feed of the copy does not know the user */
+    MAIL_END_NOT_HOME,      /* the record has another home of the user */
+    MAIL_END_NO_HOME,       /* the record has none */
+    MAIL_END_UNSURE,        /* the gate needs the cluster for this run, and it does not answer */
+    MAIL_END_REPLACED,      /* home and copy have different INBOXes */
+    MAIL_END_SAME_STORAGE,  /* home and copy are the same files */
+    MAIL_END_OTHER_CLUSTER, /* the two feeds are bound to different clusters */
     MAIL_ENDS
 };
 

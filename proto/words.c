@@ -34,6 +34,11 @@ static const char *const problem_ids[] = {
     [PROBLEM_NAMESPACE] = "MQ-FEED-NAMESPACE",
     [PROBLEM_COPY] = "MQ-COPY-USER",
     [PROBLEM_COPY_FEED] = "MQ-COPY-FEED",
+    [PROBLEM_COPY_PORT] = "MQ-COPY-PORT",
+    [PROBLEM_STATE] = "MQ-FEED-STATE",
+    [PROBLEM_CLUSTER] = "MQ-FEED-CLUSTER",
+    [PROBLEM_HOME] = "MQ-HOME-UNCONFIRMED",
+    [PROBLEM_TAKEOVER] = "MQ-HOME-WAITS",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -46,6 +51,9 @@ static const char *const problem_ids[] = {
 #define LOOK_AT_COPY                                                                       \
     "the log of mailfeed on this host has the reason, and that of Dovecot on both hosts. " \
     "The feed tries again, each time later, up to 5 minutes"
+#define BIND_FEED                                                                               \
+    "a backup was restored, and one mail host still follows the old cluster. Bind its feed to " \
+    "the new one: docs/members.md, Restore a backup"
 #define GIVE_BACK                                                                       \
     "clusterctl status says what is used up. clusterctl store forget and queue forget " \
     "remove what is gone"
@@ -236,8 +244,9 @@ static const struct problem_row {
      "the mail of this user is not copied, because the record does not know where its home is",
      "clusterctl home set USER --to STORE"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NO_USER,
-     "the mail of this user is not copied, because the Dovecot of store %n does not know the user",
-     "create the user there. Both sites need the same user database"},
+     "the mail of this user is not copied, because store %n does not know the user",
+     "create the user there. Both sites need the same user database, and the user lists of both "
+     "feeds must spell the name alike"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_UNSURE,
      "the mail of this user is not copied to store %n, because no node answers the feed there",
      "check the connection from that mail host to the nodes: clusterctl feed list"},
@@ -259,6 +268,38 @@ static const struct problem_row {
     {PROBLEM_COPY_FEED, CAUSE_NONE, "no mail is copied: the feed of store %n does not answer at %n",
      "check that mailfeed runs there, and that the firewall lets this host "
      "through"},
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_OTHER_CLUSTER,
+     "the mail of this user is not copied, because the feed of store %n belongs to another cluster",
+     BIND_FEED},
+    {PROBLEM_COPY_PORT, CAUSE_NONE,
+     "no mail is copied to this store, because the feed cannot listen at %n",
+     "end the program that listens there (ss -ltnp), or change [copy] listen. The feed tries "
+     "again by itself, and its log has the reason"},
+    {PROBLEM_STATE, CAUSE_NONE,
+     "the feed cannot write to %n (%s), so it takes no mail of new users, and no user moves here",
+     "make room on this volume, or repair it. The feed tries again by itself"},
+    {PROBLEM_STATE, CAUSE_UNSET,
+     "the feed has no state directory, so it forgets its cluster and the homes when it restarts",
+     "set [feed] state_directory = /var/lib/mailfeed, and restart mailfeed"},
+    {PROBLEM_CLUSTER, CAUSE_NONE, "the feed has refused node %n, which belongs to another cluster",
+     "switch off the nodes of the old cluster. Take them out of [feed] nodes, and restart "
+     "mailfeed"},
+    {PROBLEM_CLUSTER, CAUSE_PARTNER,
+     "no mail is copied to this store, because the feed of store %n belongs to another cluster",
+     BIND_FEED},
+    {PROBLEM_HOME, CAUSE_NONE,
+     "the record has forgotten the home of %u {user|users}{:|; one is} %n. The feed knows store %n "
+     "as the home, and keeps the direction of the copying",
+     "if this is where the user's mail is delivered, confirm it: clusterctl home set %n --to %n "
+     "--plan"},
+    {PROBLEM_TAKEOVER, CAUSE_NONE,
+     "%u {user waits|users wait} for this store to become the home. The mailboxes of %n could not "
+     "be prepared",
+     "the log of mailfeed on that host has the reason (home.not_taken). The feed tries again"},
+    {PROBLEM_TAKEOVER, CAUSE_NO_COPY,
+     "%u {user waits|users wait} for this store to become the home. It has no copy of %n",
+     "look whether the mail store is mounted. To let this user begin with an empty mailbox, "
+     "deliver a message to the user on that host"},
 };
 
 /* The row without a cause stands for causes that this version does not know. */
@@ -430,9 +471,9 @@ const char *words_operation_unit(uint32_t kind)
 
 const char *words_mail_end(uint32_t end)
 {
-    static const char *const names[] = {"done",   "again",    "waits",       "not_kept", "diverged",
-                                        "failed", "lost",     "no_user",     "not_home", "no_home",
-                                        "unsure", "replaced", "same_storage"};
+    static const char *const names[] = {
+        "done",    "again",    "waits",   "not_kept", "diverged", "failed",       "lost",
+        "no_user", "not_home", "no_home", "unsure",   "replaced", "same_storage", "other_cluster"};
     return end < MAIL_ENDS ? names[end] : "unknown";
 }
 

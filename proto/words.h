@@ -48,6 +48,11 @@ enum problem_kind {
     PROBLEM_NAMESPACE,
     PROBLEM_COPY,      /* of one user */
     PROBLEM_COPY_FEED, /* of all */
+    PROBLEM_COPY_PORT,
+    PROBLEM_STATE,
+    PROBLEM_CLUSTER,
+    PROBLEM_HOME,
+    PROBLEM_TAKEOVER,
     PROBLEM_KINDS
 };
 
@@ -74,6 +79,9 @@ enum problem_cause {
     CAUSE_UNINDEXED,   /* names and numbers as with CAUSE_UNREAD */
     CAUSE_UIDS_REUSED, /* as with CAUSE_UNREAD */
     CAUSE_NO_LIST,     /* Dovecot cannot list its users */
+    CAUSE_UNSET,       /* a setting is missing */
+    CAUSE_PARTNER,     /* it is about the feed of the other store */
+    CAUSE_NO_COPY,     /* this store has no mailbox of the user */
     CAUSE_COPY = 64    /* + enum mail_end: how the copying of a user failed */
 };
 

@@ -127,7 +127,10 @@ void apply_dict_count(struct apply *a, uint64_t taker, uint64_t before, uint64_t
 void apply_session_remove(struct apply *a, struct session_row *s);
 
 /* apply_home.c */
-void apply_home_begin(struct apply *a, struct bytes user, uint32_t store);
+/* The generation is higher than the last one, and than `above`. */
+void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64_t above);
+/* The feeds must learn the home under the user's new name. */
+void apply_home_renamed(struct apply *a, struct bytes user);
 /* The store is neither the home nor the next home of this user any more. */
 void apply_home_end(struct apply *a, struct bytes user, uint32_t store);
 
@@ -173,6 +176,9 @@ enum lead apply_lead(struct apply *a, struct mailbox_row *m, const struct cursor
 /* Gives the lead to the user's home, or to the oldest store if the home lacks the mailbox. Before
  * the next changes of that store count, it must compare everything. */
 void apply_lead_pass(struct mailbox_row *m, uint32_t home);
+/* Does the home copy its users to a partner, and is this store none of home, partner and next
+ * home? */
+bool apply_store_is_stranger(struct apply *a, uint32_t store, const struct home *h);
 /* Is the user without a home, also a planned one, and this store at the user's site? */
 bool apply_home_due(struct apply *a, uint32_t store, const struct owner_row *owner);
 

@@ -1,7 +1,8 @@
 /* The home of a user: the store where the user's mail is delivered and read. It stands in the
  * user's row of this shard, because the reports are applied here.
  *
- *   begin    the first store at the user's site that reports a mailbox is the home
+ *   begin    the first store at the user's site that reports a mailbox is the home, unless its
+ *            feed knows another home, which the record has forgotten
  *   lead     the home leads each mailbox that it has, however long it is silent (apply_store.c)
  *   set      an administrator names the next home. Nothing else changes yet
  *   confirm  the feed of the next home is ready: it lets no copy of the old home's mail in any
@@ -61,15 +62,31 @@ static void change_home(struct apply *a, struct bytes user, struct owner_row *ow
     count_users(a, h, true);
     count_users(a, &owner->home, false);
     owner->home = *h;
+    owner->home.changed_ms = a->rows->system.time_ms;
     apply_owner_put(a, user, owner);
+    struct store_row *shard = rows_store_state(a->rows, 0, true);
+    if (shard != NULL) {
+        shard->homes_ms = a->rows->system.time_ms;
+        rows_store_touch(a->rows, shard);
+    }
 }
 
-void apply_home_begin(struct apply *a, struct bytes user, uint32_t store)
+void apply_home_renamed(struct apply *a, struct bytes user)
 {
     struct owner_row owner;
     if (apply_owner_get(a, user, &owner)) {
+        struct home h = owner.home;
+        change_home(a, user, &owner, &h);
+    }
+}
+
+void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64_t above)
+{
+    struct owner_row owner;
+    if (apply_owner_get(a, user, &owner)) {
+        above = above > owner.home.generation ? above : owner.home.generation;
         struct home h = {.store = store,
-                         .generation = owner.home.generation + 1,
+                         .generation = above + 1,
                          .arrived = owner.home.arrived && owner.home.store == 0,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
@@ -152,6 +169,6 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
     if (store == 0 || store != owner.home.next || c->generation != owner.home.generation + 1) {
         return apply_refuse(a, REFUSAL_HOME_NOT_NEXT);
     }
-    apply_home_begin(a, user, store);
+    apply_home_begin(a, user, store, c->known_generation);
     return OK;
 }

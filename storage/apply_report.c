@@ -16,6 +16,9 @@
  * Two stores may have different messages under one UID. That refuses no page: the store that leads
  * is right, and the answer tells the other one how many differ (apply_message.c).
  *
+ * A store that has become the home may have lost mail while it was a copy. So what its first report
+ * of a mailbox lacks is only absent there, and stays in the record for the stores that have it.
+ *
  * `hold`: the store has lost so much that an administrator has to accept it first (apply_held.c).
  *
  * A page that would remove more than REPORT_REMOVALS_MAX rows, or look at more than
@@ -33,6 +36,8 @@ struct page {
     uint32_t mailboxes; /* that the user has */
     uint32_t home;      /* the store; 0: none */
     bool begins_home;   /* it is this store, by this report */
+    bool new_home;      /* it is this store, whose last whole report was that of a copy */
+    bool stranger;      /* see apply_store_is_stranger() */
     uint32_t owner;
     uint32_t store;
     uint32_t first;
@@ -161,8 +166,12 @@ static void find_home(struct apply *a, struct page *p)
     struct owner_row owner;
     (void)apply_owner_get(a, apply_text(p->c->user), &owner);
     p->mailboxes = owner.mailboxes;
-    p->begins_home = apply_home_due(a, p->store, &owner);
+    p->begins_home = !p->c->home_elsewhere && apply_home_due(a, p->store, &owner);
     p->home = p->begins_home ? p->store : owner.home.store;
+    p->new_home = p->home == p->store && p->cursor != NULL &&
+                  (p->cursor->new_home || p->cursor->slot != p->m->lead_slot ||
+                   p->cursor->reported_ms < owner.home.since_ms);
+    p->stranger = p->cursor == NULL && apply_store_is_stranger(a, p->store, &owner.home);
 }
 
 static bool other_uidvalidity(const struct page *p)
@@ -349,10 +358,11 @@ static void take_over(struct apply *a, struct mailbox_row *m)
 /* The user has got another home, which has this mailbox: it leads from now on. */
 static void follow_home(struct apply *a, struct page *p)
 {
-    const struct cursor_row *home = mailbox_cursor_find(p->m, p->home);
+    struct cursor_row *home = mailbox_cursor_find(p->m, p->home);
     if (home != NULL && home != p->cursor && p->m->lead_slot != home->slot) {
         take_over(a, p->m);
         apply_lead_pass(p->m, p->home);
+        home->new_home = true;
     }
 }
 
@@ -475,7 +485,8 @@ static void change_rows(struct apply *a, struct page *p)
         apply_held_begin(a, p->m, p->store);
     }
     for (uint32_t i = 0; i < p->removal_count; i++) {
-        apply_message_unmark(a, p->m, p->g, p->removals[i], p->cursor->slot, p->leads, hold);
+        apply_message_unmark(a, p->m, p->g, p->removals[i], p->cursor->slot,
+                             p->leads && !p->new_home, hold);
     }
     for (size_t i = 0; i < p->c->n_messages && p->c->messages[i]->uid <= p->last; i++) {
         const Mq__Message *c = p->c->messages[i];
@@ -549,6 +560,7 @@ static void finish(struct apply *a, struct page *p)
     u->uidnext = c->uidnext;
     u->reported_ms = a->rows->system.time_ms;
     u->in_progress = !done;
+    u->new_home = !done && p->new_home;
     u->full = !done && p->full;
     u->from_modseq = done ? 0 : c->from_modseq;
     u->to_modseq = done ? 0 : c->to_modseq;
@@ -568,6 +580,7 @@ static void finish(struct apply *a, struct page *p)
         show_pending(a, m);
     }
     answer_report(a, p);
+    a->report.homeless = p->home == 0;
 }
 
 /* ---- a mailbox that is gone from a store ---- */
@@ -612,7 +625,7 @@ static void leave_record(struct apply *a, struct mailbox_row *m, const struct cu
     bool known = apply_owner_get(a, apply_text(user), &owner);
     /* A new home that has not compared the mailbox yet may have lost it as a copy. */
     bool deletes = !last && own->store == owner.home.store && m->lead_slot == own->slot &&
-                   (own->compared || m->current.messages == 0);
+                   ((own->compared && !own->new_home) || m->current.messages == 0);
     enum job_kind kind = last ? JOB_HOLD_SLOT : deletes ? JOB_DELETE_SLOT : JOB_CLEAR_SLOT;
     struct job_row j = job_for(m, kind, own->slot, user);
     rows_job_new(a->rows, &j);
@@ -710,7 +723,7 @@ enum status apply_report(struct apply *a, const Mq__Report *c)
     find_home(a, p);
     p->lead = apply_lead(a, p->m, p->cursor, p->store, p->home);
     p->leads = p->lead == LEAD_OWN || (p->lead != LEAD_FOLLOWS && p->first <= 1);
-    s = check_page(a, p);
+    s = p->stranger ? apply_refuse(a, REFUSAL_STORE_STRANGER) : check_page(a, p);
     s = s == OK ? check_sequence(a, p) : s;
     s = s == OK ? check_sums(a, p) : s;
     s = s == OK ? check_room(a, p) : s;
@@ -724,7 +737,7 @@ enum status apply_report(struct apply *a, const Mq__Report *c)
     apply_sums_settle(a, &before, p->m);
     apply_store_heard(a, p->store, (struct bytes){NULL, 0}, STORE_REPORTED);
     if (p->begins_home) {
-        apply_home_begin(a, apply_text(c->user), p->store);
+        apply_home_begin(a, apply_text(c->user), p->store, 0);
     }
     return OK;
 }

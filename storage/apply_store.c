@@ -154,6 +154,15 @@ bool apply_home_due(struct apply *a, uint32_t store, const struct owner_row *own
            same_site(s, owner->site);
 }
 
+bool apply_store_is_stranger(struct apply *a, uint32_t store, const struct home *h)
+{
+    struct key k = key_store_copy(h->store);
+    struct bytes partner;
+    return h->store != 0 && store != h->store && store != h->next &&
+           rows_get(a->rows, TABLE_STORE, &k, &partner) &&
+           rows_store_find(a->rows, partner) != store;
+}
+
 enum lead apply_lead(struct apply *a, struct mailbox_row *m, const struct cursor_row *own,
                      uint32_t store, uint32_t home)
 {

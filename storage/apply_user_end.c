@@ -265,6 +265,9 @@ enum status apply_user_rename(struct apply *a, const Mq__UserRename *c)
     }
     enum status s = move_row(a, TABLE_OWNER, c);
     rows_owner_forget(a->rows, apply_text(c->user));
+    if (s == OK) {
+        apply_home_renamed(a, apply_text(c->to));
+    }
     return s;
 }
 

@@ -88,13 +88,17 @@ void query_find_reader(struct query *q)
 
 /* The user's home says to which store it copies its users (StorePosition). Only the certificate of
  * that home can say so, and it gives its mail away anyway. */
+bool query_copies_to(struct query *q, uint32_t home, const char *store)
+{
+    struct key k = key_store_copy(home);
+    struct bytes copy;
+    return query_get(q, TABLE_STORE, &k, &copy) && copy.size == strlen(store) &&
+           memcmp(copy.data, store, copy.size) == 0;
+}
+
 void query_know_user(struct query *q, const struct owner_row *owner)
 {
-    struct key k = key_store_copy(owner->home.store);
-    struct bytes copy;
-    q->reader_copies = q->reader != NULL && query_get(q, TABLE_STORE, &k, &copy) &&
-                       copy.size == strlen(q->reader) &&
-                       memcmp(copy.data, q->reader, copy.size) == 0;
+    q->reader_copies = q->reader != NULL && query_copies_to(q, owner->home.store, q->reader);
 }
 
 static bool has_mailbox(const struct mailbox_row *m, uint32_t store)

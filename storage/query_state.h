@@ -37,6 +37,8 @@ uint32_t query_limit(uint32_t asked);
 bool query_room(struct query *q, size_t rows, uint32_t limit);
 /* The number of the store q->reader; 0 when the shard does not know it. */
 void query_find_reader(struct query *q);
+/* Does the store with the number `home` copy its users to this store? */
+bool query_copies_to(struct query *q, uint32_t home, const char *store);
 /* Is this user copied to the store q->reader? */
 void query_know_user(struct query *q, const struct owner_row *owner);
 /* The row of a user; its site is borrowed from the transaction. MOVED: the shard does not have the

@@ -285,6 +285,7 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     w32(&p, r->home.next);
     w64(&p, r->home.generation);
     w64(&p, r->home.since_ms);
+    w64(&p, r->home.changed_ms);
     w8(&p, (uint8_t)r->site.size);
     wbytes(&p, r->site.data, r->site.size);
     if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived) {
@@ -314,6 +315,7 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.next = r32(&e);
     out_r->home.generation = r64(&e);
     out_r->home.since_ms = r64(&e);
+    out_r->home.changed_ms = r64(&e);
     out_r->site = rbytes(&e, r8(&e));
     out_r->home.repair_ms = e.left > 0 ? r64(&e) : 0;
     bool more = e.left > 0;
@@ -627,7 +629,8 @@ static void write_cursor(struct pen *p, const struct cursor_row *c)
 {
     w32(p, c->store);
     w8(p, c->slot);
-    w8(p, (uint8_t)((c->in_progress ? 1 : 0) | (c->compared ? 2 : 0) | (c->full ? 4 : 0)));
+    w8(p, (uint8_t)((c->in_progress ? 1 : 0) | (c->compared ? 2 : 0) | (c->full ? 4 : 0) |
+                    (c->new_home ? 8 : 0)));
     w32(p, c->uidvalidity);
     w32(p, c->uidnext);
     w32(p, c->next_uid);
@@ -656,6 +659,7 @@ static void read_cursor(struct eye *e, struct cursor_row *c)
     c->in_progress = (bits & 1) != 0;
     c->compared = (bits & 2) != 0;
     c->full = (bits & 4) != 0;
+    c->new_home = (bits & 8) != 0;
     c->uidvalidity = r32(e);
     c->uidnext = r32(e);
     c->next_uid = r32(e);
@@ -805,6 +809,7 @@ size_t store_row_encode(const struct store_row *r, uint8_t *out)
     w64(&p, r->diverged);
     w64(&p, r->homes);
     w64(&p, r->moves);
+    w64(&p, r->homes_ms);
     w8(&p, r->site_size);
     wbytes(&p, r->site, r->site_size);
     if (r->held_mailboxes != 0 || r->held_messages != 0) {
@@ -836,6 +841,7 @@ enum status store_row_decode(uint32_t number, struct bytes b, struct store_row *
     out_r->diverged = r64(&e);
     out_r->homes = r64(&e);
     out_r->moves = r64(&e);
+    out_r->homes_ms = r64(&e);
     out_r->site_size = r8(&e);
     struct bytes site = rbytes(&e, out_r->site_size);
     bool more = e.left > 0;

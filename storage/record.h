@@ -178,6 +178,7 @@ struct home {
     uint64_t since_ms;
     uint8_t repair;           /* enum repair of proto/states.h */
     uint64_t repair_ms;       /* when it was ordered */
+    uint64_t changed_ms;      /* for the watch of the feeds (query_home.c) */
     struct undelete undelete; /* belongs to the repair */
     bool arrived;             /* it was the home in the shard that the user had before */
 };
@@ -196,7 +197,7 @@ struct owner_row {
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (99u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (107u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */
@@ -226,6 +227,7 @@ struct store_row {
     uint64_t diverged;       /* UIDs under which it has another message than the record */
     uint64_t homes;          /* users whose home it is */
     uint64_t moves;          /* users whose next home it is */
+    uint64_t homes_ms;       /* of the shard only: when a home has changed last */
     uint64_t held_mailboxes; /* of the shard only: with held deletions (storage/apply_held.c) */
     uint64_t held_messages;
     uint8_t site_size;
@@ -284,6 +286,7 @@ struct cursor_row {
     bool in_progress; /* a range has begun: full, from, to, next_uid hold */
     bool compared;    /* modseq holds: a full comparison has ended */
     bool full;
+    bool new_home; /* the store has become the home, and has not reported all of the mailbox yet */
     uint32_t uidvalidity;
     uint32_t uidnext;
     uint32_t next_uid;

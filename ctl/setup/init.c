@@ -261,7 +261,7 @@ static void propose_copy(FILE *f, const struct layout_run *r, const struct topol
 static enum status feed_config(struct layout_run *r, const struct topology_host *h,
                                const char *name, const char *dir)
 {
-    char at[PATH_MAX];
+    char at[PATH_MAX], id[UUID_TEXT_SIZE];
     char *text = NULL;
     size_t size = 0;
     enum status s = installed(r, at, name);
@@ -281,6 +281,8 @@ static enum status feed_config(struct layout_run *r, const struct topology_host 
             }
         }
     }
+    uuid_format(&r->cluster, id);
+    fprintf(f, "cluster_id = %s\n", id);
     fprintf(f,
             "\n[tls]\nca = %s/ca.crt\ncertificate = %s/host.crt\nkey = %s/host.key\n"
             "\n[dovecot]\n; where the userdb cannot list its users: users_file = FILE instead, one "
@@ -417,6 +419,23 @@ static enum status make_all(struct layout_run *r, const char *ca)
 
 /* ---- the command ---- */
 
+/* No feed follows another cluster by itself: the old one may be alive. */
+static void show_binding(struct screen *s)
+{
+    char command[200];
+    text_format(command, sizeof(command),
+                "sed -i -e '$a [feed]\\ncluster_id=%s' -e '/^cluster_id/d' mailfeed.conf",
+                s->cluster_id);
+    screen_set(s, "bind_command", json_text(command));
+    screen_line(s, "Root binds each feed to the new cluster, in /etc/mailquorum of its mail host:");
+    screen_line(s, "%s", command);
+    s->verbatim = true;
+    screen_note(
+        s,
+        "Name the new nodes in each mailfeed.conf, and restart mailfeed. clusterctl status then "
+        "names each home that has moved since the backup.");
+}
+
 static void show(const struct layout_run *r, struct screen *s)
 {
     static const struct column columns[] = {{"NODE", "name", AS_IS},
@@ -452,9 +471,7 @@ static void show(const struct layout_run *r, struct screen *s)
     if (r->snapshot != NULL) {
         screen_note(s,
                     "mailquorumd must own the *.seed files. Delete them when the cluster is well.");
-        screen_note(s,
-                    "Check clusterctl home list: the homes are those of the snapshot. Then name "
-                    "the new nodes in each mailfeed.conf.");
+        show_binding(s);
     }
 }
 

@@ -18,7 +18,11 @@ const struct setting feed_config_table[] = {
     SETTING_LIST("feed", "nodes", FEED, nodes, NULL,
                  "nodes to report to, NAME@host:port; they are tried in this order"),
     SETTING_STRING("feed", "cluster_id", FEED, cluster_id, "",
-                   "id of the cluster (32 hex digits); nodes of another cluster are refused"),
+                   "id of the cluster (32 hex digits); nodes and mail hosts of another cluster are "
+                   "refused; default: the first cluster that this feed has met"),
+    SETTING_STRING("feed", "state_directory", FEED, state_directory, "",
+                   "where the feed keeps its cluster, its partner and the home of each user; "
+                   "default: $STATE_DIRECTORY, which is /var/lib/mailfeed under systemd"),
     SETTING_STRING("feed", "user", FEED, user, "mailfeed",
                    "the user without rights that mailfeed becomes when root starts it"),
     SETTING_DURATION("feed", "report_deadline", FEED, report_deadline_ms, "60s", 1000, 3600000,
@@ -35,8 +39,8 @@ const struct setting feed_config_table[] = {
                    "that it serves"),
     SETTING_STRING("tls", "key", FEED, key, NULL, "key of this certificate, mode 0600"),
     SETTING_STRING("tls", "revoked", FEED, revoked, "",
-                   "file with the serial numbers of revoked certificates of nodes, in hex, one on "
-                   "each line; empty: none"),
+                   "file with the serial numbers of revoked certificates of nodes and mail hosts, "
+                   "in hex, one on each line; empty: none"),
     SETTING_BOOLEAN("dovecot", "enabled", FEED, dovecot, "yes", "follow the Dovecot of this host"),
     SETTING_STRING("dovecot", "doveadm", FEED, doveadm, "/usr/bin/doveadm", "path of doveadm"),
     SETTING_STRING("dovecot", "config", FEED, doveadm_config, "",

@@ -31,7 +31,8 @@ struct feed_config {
         host[NAME_MAX_BYTES + 1]; /* as its certificate says */
     struct setting_list nodes;    /* NAME@host:port */
     char cluster_id[UUID_TEXT_SIZE];
-    char user[NAME_MAX_BYTES + 1]; /* that the feed becomes when it is started by root */
+    char user[NAME_MAX_BYTES + 1];       /* that the feed becomes when it is started by root */
+    char state_directory[FEED_PATH_MAX]; /* empty: the feed keeps nothing */
     char ca[FEED_PATH_MAX], certificate[FEED_PATH_MAX], key[FEED_PATH_MAX];
     char revoked[FEED_PATH_MAX]; /* empty: none */
     char doveadm[FEED_PATH_MAX], doveadm_config[FEED_PATH_MAX], users_file[FEED_PATH_MAX];
@@ -63,8 +64,9 @@ struct feed_config {
     uint64_t retention_ms;
     char kept_directory[FEED_PATH_MAX]; /* has a Maildir++ USER/mail for each user */
     struct folder_names names;          /* no setting: the feed learns them from Dovecot */
-    struct uuid cluster;                /* of cluster_id; zero = any */
+    struct uuid cluster;                /* to which the feed is bound; zero: none yet */
     int helper; /* the socket to the process that runs doveadm, see helper.h */
+    int state;  /* state_directory, open and locked */
 };
 
 /* Reads and checks everything that can be checked without opening a connection. INVALID, or an

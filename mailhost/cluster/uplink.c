@@ -228,6 +228,9 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         char why[256];
         snprintf(why, sizeof(why), "%s",
                  u->client.error_text[0] != '\0' ? u->client.error_text : status_text(status));
+        if (status == STATUS_WRONG_CLUSTER && u->foreign != NULL) {
+            u->foreign(u);
+        }
         write_out(u); /* the alert says why to the other side */
         end_connection(u, why);
         return;
@@ -266,7 +269,7 @@ static void on_connected(uv_connect_t *r, int status)
         end_connection(u, uv_strerror(status));
         return;
     }
-    enum status s = client_init(&u->client, u->tls, uuid_zero(&u->cluster) ? NULL : &u->cluster);
+    enum status s = client_init(&u->client, u->tls, uuid_zero(u->cluster) ? NULL : u->cluster);
     u->client_live = true;
     if (s != OK) {
         end_connection(u, status_text(s));
@@ -345,7 +348,7 @@ enum status uplink_start(struct uplink *u, uv_loop_t *loop, const struct setting
     u->loop = loop;
     u->nodes = nodes;
     u->tls = tls;
-    u->cluster = *cluster;
+    u->cluster = cluster;
     u->backoff_ms = UPLINK_BACKOFF_MIN_MS;
     u->write_data = malloc(UPLINK_WRITE_MAX);
     if (u->write_data == NULL) {

@@ -43,7 +43,7 @@ struct uplink {
     uv_loop_t *loop;
     const struct setting_list *nodes; /* borrowed */
     struct tls_context *tls;          /* borrowed */
-    struct uuid cluster;
+    const struct uuid *cluster;       /* borrowed; zero: any */
     enum uplink_state state;
     union {
         uv_handle_t handle;
@@ -68,6 +68,7 @@ struct uplink {
     uint8_t *write_data;
     void (*up)(struct uplink *u);
     void (*down)(struct uplink *u, const char *why);
+    void (*foreign)(struct uplink *u); /* the node belongs to another cluster; may be NULL */
     void (*event)(struct uplink *u, const Mq__Event *event);
     void (*stopped)(struct uplink *u);
     void *arg;

@@ -4,12 +4,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
+#include "base/hash.h"
 #include "base/log_line.h"
 #include "base/must.h"
 #include "mailhost/helper/doveadm_command.h"
 #include "proto/net/loop.h"
 #include "proto/words.h"
+
+#define CROWD_MIN       4u /* more handshakes of one address wait for those of others */
+#define STEPS_CROWD_MAX 8u /* of handshakes, in a turn of the loop */
+#define STEPS_MAX       32u
 
 enum gate_state {
     GATE_GREETS,
@@ -27,7 +33,10 @@ struct gate_session {
     struct relay relay;
     struct gate *gate;
     struct list link;
-    struct slot slot; /* while it greets */
+    struct slot slot;
+    struct slots *slots; /* in which it is counted */
+    uint64_t used_ms;    /* when it last had a run */
+    uint64_t waits_ms;   /* since when its BEGIN waits for admit(); 0: none does */
     enum gate_state state;
     bool connected;
     char user[USER_NAME_MAX + 1];
@@ -57,7 +66,6 @@ static void on_dsync_closed(struct dsync *d)
 {
     struct gate_session *s = container_of(d, struct gate_session, relay.dsync);
     list_remove(&s->link);
-    s->gate->sessions_n--;
     buffer_deinit(&s->passed);
     deletion_filter_deinit(&s->filter);
     free(s);
@@ -401,7 +409,7 @@ static void on_record(struct user_record *r, enum status status)
         session_over(s, s->end, s->why);
     } else if (s->repair.kind != REPAIR_NONE && s->gate->config->names.separator == '\0') {
         session_over(s, MAIL_END_FAILED, "the feed of the copy has just started");
-    } else if (s->repair.kind != REPAIR_NONE && s->moved && !s->gate->reported(s->gate, s->user)) {
+    } else if (s->moved && !s->gate->reported(s->gate, s->user)) {
         /* This store may have mail that the home never had, and the record does not know it yet. */
         session_over(s, MAIL_END_FAILED, "the mail of the copy is not reported yet");
     } else {
@@ -411,10 +419,24 @@ static void on_record(struct user_record *r, enum status status)
 
 /* ---- the other feed ---- */
 
+/* AGAIN: the frame waits, and gate_tick() offers it again. */
+static enum mail_end admit(struct gate_session *s, const Mq__MailBegin *m)
+{
+    uint64_t now_ms = uv_now(&s->gate->loop->uv);
+    s->waits_ms = s->waits_ms != 0 ? s->waits_ms : now_ms;
+    enum mail_end end = s->gate->admit(s->gate, m, s->waits_ms);
+    if (end == MAIL_END_AGAIN && now_ms - s->waits_ms > GATE_ADMIT_MS_MAX) {
+        end = MAIL_END_UNSURE;
+    }
+    s->waits_ms = end == MAIL_END_AGAIN ? s->waits_ms : 0;
+    return end;
+}
+
 static enum status take_begin(struct gate_session *s, struct bytes header)
 {
     Mq__MailBegin *m = mq__mail_begin__unpack(NULL, header.size, header.data);
     bool valid = m != NULL && doveadm_user_valid(m->user) && m->probe.len == sizeof(s->probe);
+    enum mail_end admitted = valid ? admit(s, m) : MAIL_END_FAILED;
     if (valid) {
         snprintf(s->user, sizeof(s->user), "%s", m->user);
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
@@ -425,6 +447,17 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
     mq__mail_begin__free_unpacked(m, NULL);
     if (!valid) {
         return STATUS_MALFORMED;
+    }
+    if (admitted == MAIL_END_AGAIN) {
+        return STATUS_BUSY;
+    }
+    if (admitted != MAIL_END_DONE) {
+        session_over(s, admitted, "the gate does not admit this run");
+        return OK;
+    }
+    if (s->repair.kind == REPAIR_NONE) {
+        open_dovecot(s, MAIL_TO_COPY, false);
+        return OK;
     }
     /* The last run of a repair deletes. So all mailboxes are compared again right before it. */
     if (s->repair.step == REPAIR_MESSAGES && s->repair.kind != REPAIR_RESTORE) {
@@ -507,6 +540,7 @@ static enum status on_frame(struct connection *c, const struct frame *f)
 {
     struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
     if (f->kind == FRAME_MAIL_BEGIN) {
+        s->used_ms = s->gate->loop->now_ms;
         return s->state != GATE_READY ? STATUS_MALFORMED
                : s->list != NULL      ? STATUS_BUSY /* of the last run; it is ending */
                                       : take_begin(s, f->header);
@@ -524,6 +558,33 @@ static enum status on_frame(struct connection *c, const struct frame *f)
     return OK;
 }
 
+/* ---- connections ---- */
+
+static uint64_t unused_ms(const struct slot *p)
+{
+    const struct gate_session *s = container_of(p, struct gate_session, slot);
+    uint64_t age_ms = s->gate->loop->now_ms - s->used_ms;
+    return s->state <= GATE_READY && age_ms >= GATE_GREETING_MS ? age_ms : 0;
+}
+
+/* If there are too many, one session is closed, which may be this one. Returns how many slots its
+ * identity has. */
+static unsigned take_slot(struct gate_session *s, struct slots *slots, uint64_t identity,
+                          unsigned all_max, unsigned each_max)
+{
+    slots_remove(s->slots, &s->slot);
+    s->slots = slots;
+    s->used_ms = s->gate->loop->now_ms;
+    unsigned own = slots_add(slots, &s->slot, identity);
+    struct slot *p = slots_surplus(slots, &s->slot, all_max, each_max, unused_ms);
+    if (p != NULL) {
+        slots_remove(slots, p);
+        connection_close(&container_of(p, struct gate_session, slot)->relay.connection, STATUS_FULL,
+                         "too many connections");
+    }
+    return own;
+}
+
 static void on_ready(struct connection *c)
 {
     struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
@@ -532,9 +593,11 @@ static void on_ready(struct connection *c)
                          tls_peer(c->tls)->name, s->gate->config->copy_store);
         return;
     }
-    slots_remove(&s->gate->greeting, &s->slot);
-    if (s->gate->sessions_n - s->gate->greeting.n > GATE_SESSIONS_MAX) {
-        connection_close(c, STATUS_FULL, "too many connections");
+    const char *host = tls_peer(c->tls)->name;
+    s->gate->known_address = s->slot.identity;
+    take_slot(s, &s->gate->admitted, hash_bytes(HASH_START, host, strlen(host)), GATE_SESSIONS_MAX,
+              GATE_SHARE_MAX);
+    if (connection_closing(c)) {
         return;
     }
     snprintf(s->home, sizeof(s->home), "%s", s->gate->config->copy_store);
@@ -551,7 +614,7 @@ static void on_closed(struct connection *c, enum status why, const char *text)
 {
     struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
     s->connected = false;
-    slots_remove(&s->gate->greeting, &s->slot);
+    slots_remove(s->slots, &s->slot);
     if (s->state == GATE_GREETS &&
         refused_lines_take(&s->gate->refused_lines, s->slot.identity, s->gate->loop->now_ms)) {
         log_warn("event=gate.refused address=%s status=%s why=\"%s\"", c->address, status_name(why),
@@ -584,6 +647,7 @@ static struct gate_session *session_new(struct gate *g)
     d->ended = on_dsync_ended;
     dsync_init(d, &g->loop->uv, g->config);
     s->gate = g;
+    s->slots = &g->greeting;
     s->connected = true;
     s->record.uplink = g->uplink;
     s->record.user = s->user;
@@ -597,15 +661,7 @@ static struct gate_session *session_new(struct gate *g)
                                     .arg = s};
     s->prune = (struct prune){.uplink = g->uplink, .dsync = d, .seen = &g->seen, .done = on_pruned};
     list_push_back(&g->sessions, &s->link);
-    g->sessions_n++;
     return s;
-}
-
-static uint64_t greets_ms(const struct slot *p)
-{
-    const struct gate_session *s = container_of(p, struct gate_session, slot);
-    uint64_t age_ms = s->gate->loop->now_ms - s->relay.connection.opened_ms;
-    return age_ms >= GATE_GREETING_MS ? age_ms : 0;
 }
 
 static bool on_accept(struct acceptor *a)
@@ -621,14 +677,10 @@ static bool on_accept(struct acceptor *a)
         connection_close(c, STATUS_CLOSED, "it went away");
         return true;
     }
-    slots_add(&g->greeting, &s->slot, slots_identity(&address));
-    struct slot *p =
-        slots_surplus(&g->greeting, &s->slot, GATE_GREETING_MAX, GATE_GREETING_MAX / 2, greets_ms);
-    if (p != NULL) {
-        struct gate_session *gone = container_of(p, struct gate_session, slot);
-        slots_remove(&g->greeting, p);
-        connection_close(&gone->relay.connection, STATUS_FULL, "too many handshakes");
-    }
+    uint64_t identity = slots_identity(&address);
+    bool crowd =
+        take_slot(s, &g->greeting, identity, g->greeting_max, g->greeting_max / 2) > CROWD_MIN;
+    c->handshake_steps_max = crowd ? STEPS_CROWD_MAX : identity == g->known_address ? 0 : STEPS_MAX;
     connection_start(c, *g->tls, true, alpns); /* nothing, if it was this one */
     return true;
 }
@@ -637,8 +689,13 @@ static bool on_accept(struct acceptor *a)
 
 enum status gate_start(struct gate *g, struct error *e)
 {
+    struct rlimit files = {.rlim_cur = 1024};
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    g->greeting_max =
+        files.rlim_cur / 4 < GATE_GREETING_MAX ? (unsigned)files.rlim_cur / 4 : GATE_GREETING_MAX;
     list_init(&g->sessions);
     slots_init(&g->greeting);
+    slots_init(&g->admitted);
     g->acceptor.take = on_accept;
     g->acceptor.arg = g;
     enum status s = acceptor_open_text(&g->acceptor, &g->loop->uv, g->config->copy_listen, e);
@@ -646,6 +703,24 @@ enum status gate_start(struct gate *g, struct error *e)
         acceptor_close(&g->acceptor);
     }
     return s == OK ? OK : error_prefix(e, "[copy] listen");
+}
+
+void gate_tick(struct gate *g)
+{
+    if (!g->acceptor.open) {
+        return;
+    }
+    list_each_safe(n, &g->sessions)
+    {
+        struct gate_session *s = container_of(n, struct gate_session, link);
+        if (s->state > GATE_READY) {
+            s->used_ms = g->loop->now_ms;
+        } else if (s->connected && s->waits_ms != 0) {
+            connection_resume(&s->relay.connection);
+        } else if (s->connected && unused_ms(&s->slot) > GATE_IDLE_MS_MAX) {
+            connection_close(&s->relay.connection, STATUS_TIMEOUT, "it has had no run for long");
+        }
+    }
 }
 
 bool gate_clear(struct gate *g, const char *user)

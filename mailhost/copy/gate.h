@@ -2,11 +2,9 @@
  * store has a partner.
  *
  *   a connection    of another mail host, for one run after the other
- *   BEGIN           The gate asks the cluster for the user's mailboxes, and decides (gate_judge).
- *                   Only the user's home may write here. Without an answer nobody may. Where
- *                   deletions are held, or the copy has mail of its own, nothing is deleted. If
- *                   an administrator wants the user repaired, the gate takes the next step
- *                   (repair.h).
+ *   BEGIN           Only the user's home may write here, as the file of the homes has it (homes.h).
+ *                   Only if the home says that the user is being repaired, the gate asks the
+ *                   record (gate_judge), and takes the next step (repair.h).
  *   dsync           Dovecot of this host takes the stream. The deletion filter (deletion_filter.h)
  *                   takes all deletions out of it.
  *   prune           If the home asks for it, this store then follows the deletions that the record
@@ -14,7 +12,8 @@
  *   END             This host's own feed looks at the user. Mail counts as copied only when it has
  *                   reported it.
  *
- * Nothing is kept here: what counts is the record, which each run asks. */
+ * Connections have slots as at a node (node/net/listener.h): handshakes by address, and runs by
+ * certificate. So neither strangers nor one stolen key keep out the other hosts of the partner. */
 #ifndef MQ_MAILHOST_COPY_GATE_H
 #define MQ_MAILHOST_COPY_GATE_H
 
@@ -29,9 +28,12 @@
 #include "proto/net/slots.h"
 #include "proto/net/refused_lines.h"
 
-#define GATE_SESSIONS_MAX 64u
-#define GATE_GREETING_MAX 64u   /* strangers take no slots of the other store */
-#define GATE_GREETING_MS  2000u /* that each gets at least, so that far hosts get in, too */
+#define GATE_SESSIONS_MAX 256u
+#define GATE_SHARE_MAX    64u     /* of them for one certificate: the highest [copy] runs_max */
+#define GATE_IDLE_MS_MAX  600000u /* without a run */
+#define GATE_ADMIT_MS_MAX 10000u  /* that a run waits for admit() */
+#define GATE_GREETING_MAX 1024u   /* handshakes, if the process may open enough files */
+#define GATE_GREETING_MS  2000u   /* that each gets at least, so that far hosts get in, too */
 
 struct gate {
     /* Set by the owner before; borrowed. */
@@ -39,6 +41,8 @@ struct gate {
     const struct feed_config *config;
     struct tls_context *const *tls;
     struct uplink *uplink;
+    /* May the run that waits since since_ms begin? DONE: yes. AGAIN: ask again soon. */
+    enum mail_end (*admit)(struct gate *g, const Mq__MailBegin *m, uint64_t since_ms);
     /* Something may have changed here. repaired: also what made the last look fail. */
     void (*copied)(struct gate *g, const char *user, bool repaired);
     /* Does the record know what this store had when its feed started? */
@@ -47,8 +51,10 @@ struct gate {
     void *arg;
     struct acceptor acceptor;
     struct list sessions;
-    unsigned sessions_n;
     struct slots greeting; /* those of them that have shown no certificate yet */
+    struct slots admitted; /* the others */
+    unsigned greeting_max;
+    uint64_t known_address; /* from which the partner came last */
     struct refused_lines refused_lines;
     struct prune_seen seen;
     bool stopping;
@@ -56,6 +62,8 @@ struct gate {
 
 /* Listens at [copy] listen. INVALID, or another error of acceptor_open_text(). */
 enum status gate_start(struct gate *g, struct error *e);
+/* To be called often: for runs that wait, and connections that are idle. */
+void gate_tick(struct gate *g);
 /* Ends all runs of this user. true: there is none left. */
 bool gate_clear(struct gate *g, const char *user);
 /* Ends all connections. */

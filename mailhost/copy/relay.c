@@ -56,7 +56,10 @@ static void send_header(struct relay *r, enum frame_kind kind, const ProtobufCMe
 
 void relay_begin(struct relay *r, const Mq__MailBegin *m)
 {
-    send_header(r, FRAME_MAIL_BEGIN, &m->base);
+    struct uuid cluster = r->dsync.config->cluster;
+    Mq__MailBegin bound = *m;
+    bound.cluster = (ProtobufCBinaryData){sizeof(cluster), cluster.bytes};
+    send_header(r, FRAME_MAIL_BEGIN, &bound.base);
 }
 
 void relay_end(struct relay *r, enum mail_end end, const char *text)

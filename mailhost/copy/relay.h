@@ -43,6 +43,7 @@ void relay_throttle(struct relay *r, bool on);
 void relay_connection_drained(struct relay *r);
 void relay_dsync_drained(struct relay *r);
 
+/* Adds the cluster of this feed. */
 void relay_begin(struct relay *r, const Mq__MailBegin *m);
 void relay_end(struct relay *r, enum mail_end end, const char *text);
 

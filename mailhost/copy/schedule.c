@@ -484,9 +484,9 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
         schedule_check_at(s, u, now_ms + SCHEDULE_HELD_MS);
         return (struct schedule_step){0};
     }
-    if (f->elsewhere) {
-        schedule_forget(s, u);
-        return (struct schedule_step){.problem = PROBLEM_ENDS};
+    if (f->elsewhere) { /* the record may be a backup; homes.h decides who is copied */
+        u->deletions = DELETIONS_NONE;
+        return (struct schedule_step){0};
     }
     bool unconfirmed = u->repair.kind != REPAIR_NONE && u->state == COPY_IDLE &&
                        u->verify_ms == 0 && now_ms >= u->ended_ms + SCHEDULE_SETTLE_MS;

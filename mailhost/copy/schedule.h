@@ -117,7 +117,7 @@ struct copy_facts {
     const char *home, *copy;        /* stores; borrowed. All else is zero at first */
     uint64_t began_ms;              /* by our clock */
     uint64_t record_ms;             /* replicated time of the first page */
-    bool elsewhere;                 /* the user has another home */
+    bool elsewhere;                 /* the record has another home of the user */
     bool held;                      /* deletions wait for an administrator */
     bool lacks;                     /* the copy has lacked mail for SCHEDULE_SETTLE_MS */
     bool surplus;                   /* it has mail that the home has deleted */

@@ -29,6 +29,7 @@ struct hint_connection {
     uv_timer_t idle;
     unsigned handles;
     bool closing;
+    bool used; /* it has brought a hint */
     struct buffer input;
     char read_buffer[READ_MAX];
 };
@@ -87,6 +88,9 @@ static void take_requests(struct hint_connection *c)
         }
         buffer_consume(&c->input, used);
         h->requests++;
+        c->used = true;
+        list_remove(&c->link);
+        list_push_back(&h->connections, &c->link);
         if (hint.user[0] != '\0') {
             h->user(h, &hint);
         }
@@ -120,12 +124,28 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
 
 /* ---- connections ---- */
 
+/* The list begins with the connection that has been silent for the longest time. */
+static struct hint_connection *least_useful(const struct hints *h)
+{
+    list_each(n, &h->connections)
+    {
+        if (!container_of(n, struct hint_connection, link)->used) {
+            return container_of(n, struct hint_connection, link);
+        }
+    }
+    return container_of(h->connections.next, struct hint_connection, link);
+}
+
 static bool take_connection(struct acceptor *a)
 {
     struct hints *h = a->arg;
     struct hint_connection *c = calloc(1, sizeof(*c));
     if (c == NULL) {
         return false;
+    }
+    if (h->connections_n == HINTS_CONNECTIONS_MAX) {
+        h->refused++;
+        connection_close(least_useful(h));
     }
     c->hints = h;
     buffer_init(&c->input, INPUT_MAX);
@@ -136,7 +156,7 @@ static bool take_connection(struct acceptor *a)
     c->handles = 2;
     list_push_back(&h->connections, &c->link);
     h->connections_n++;
-    if (uv_accept(&a->stream, &c->stream) != 0 || h->connections_n > HINTS_CONNECTIONS_MAX ||
+    if (uv_accept(&a->stream, &c->stream) != 0 ||
         uv_read_start(&c->stream, on_alloc, on_read) != 0) {
         h->refused++;
         connection_close(c);

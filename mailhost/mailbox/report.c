@@ -69,6 +69,7 @@ static void fill_box(const struct report_box *box, Mq__Report *r, Mq__Token *tok
     r->from_modseq = box->from_modseq;
     r->to_modseq = box->to_modseq;
     r->hold = box->hold;
+    r->home_elsewhere = box->home_elsewhere;
 }
 
 static enum status pack(Mq__Report *r, struct buffer *out)
@@ -183,6 +184,7 @@ static bool place_of(const Mq__Result *r, const struct report_box *box,
             known = slice->last && at->modseq == box->to_modseq;
             out_place->finished = known;
             out_place->counted = known && at->leads;
+            out_place->homeless = known && at->homeless;
             out_place->messages = at->messages;
             out_place->diverged = at->diverged;
         } else if (at->to_modseq == box->to_modseq && at->next_uid > slice->first_uid &&

@@ -25,6 +25,7 @@ struct report_box {                  /* what every page of a mailbox says */
     uint64_t highestmodseq, from_modseq, to_modseq;
     bool subscribed;
     bool hold; /* what is gone was lost on a large scale (base/deletions.h) */
+    bool home_elsewhere;
 };
 
 struct report_slice {
@@ -51,6 +52,7 @@ struct report_place {
     bool finished;     /* the whole range is applied */
     uint32_t next_uid; /* else: go on from here; 0 = behind the slice */
     bool counted;      /* the record follows this store and has so many messages of it */
+    bool homeless;     /* the record has no home of the user */
     uint64_t messages;
     uint64_t diverged; /* UIDs under which this store has another message than the record */
 };

@@ -92,7 +92,11 @@ struct feed_user {
     uint32_t shard;            /* 0: not known yet */
     uint64_t clean_ms;         /* all that it held then is reported (position.h); 0: never */
     struct ask_lease lease;
-    bool leads;         /* the record follows this store, so the user is at home here */
+    bool leads;          /* the record follows this store, so the user is at home here */
+    bool home_elsewhere; /* as the file of the homes says (mailhost/copy/homes.h) */
+    /* A digest of its mailboxes in the last sweep, and the one for which it was copied without a
+     * report. 0: it has no mailbox. */
+    uint64_t listed, listed_copied;
     bool expects_mail;  /* its next visit is a quick one */
     bool copier_looks;  /* the copier has asked for it, and expects no mail */
     unsigned misled;    /* such visits in a row that found nothing */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/log_line.h"
 #include "base/must.h"
 #include "mailhost/mailbox/stuck.h"
@@ -93,7 +94,8 @@ static void user_add(struct sweep *s, const char *name)
         }
         s->dirty(s, u);
     }
-    if (u->loaded && !u->slow &&
+    u->listed = public || u->slow ? s->number : 0; /* no listing shows that these are unchanged */
+    if ((u->loaded || s->lists_all) && !u->slow &&
         buffer_append(u->apart ? &s->apart : &s->users, name, strlen(name) + 1) != OK) {
         s->world->counters->users_refused++;
     }
@@ -333,7 +335,14 @@ static void on_status_row(void *arg, const struct listing_row *row)
     if (u != NULL && u->unknown > 0) {
         u->patient_until_ms = 0; /* Dovecot knows this user now */
     }
-    if (u == NULL || !u->loaded || !visit_maybe_own(s->world, u, row->name)) {
+    if (u == NULL || !visit_maybe_own(s->world, u, row->name)) {
+        return;
+    }
+    if (s->whole) {
+        uint64_t numbers[] = {row->uidvalidity, row->uidnext, row->highestmodseq, row->messages};
+        u->listed += hash_bytes(feed_name_hash(row->name), numbers, sizeof(numbers));
+    }
+    if (!u->loaded) {
         return;
     }
     if ((row->has & LISTING_HAS_STATUS) != LISTING_HAS_STATUS) {
@@ -573,6 +582,7 @@ static void count_messages(void *arg, struct feed_user *u)
 void sweep_start(struct sweep *s)
 {
     begin(s);
+    s->whole = true;
     s->world->messages = 0;
     roster_each(s->roster, count_messages, s);
     s->users_seen = 0;

@@ -66,7 +66,9 @@ struct sweep {
     uint64_t cpu_us; /* of its listings */
     uint32_t users_seen;
     bool stopping;
-    bool answered;            /* Dovecot has answered this sweep or look */
+    bool whole;     /* this handle makes sweeps, and no looks */
+    bool lists_all; /* set by the owner: also users whose cursors are not known, for `listed` */
+    bool answered;  /* Dovecot has answered this sweep or look */
     enum problem_cause cause; /* why it failed, when more than the status is known */
     uint64_t names_refused;   /* in this sweep */
     int memory_file;

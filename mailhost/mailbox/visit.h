@@ -123,6 +123,7 @@ struct visit {
     uint64_t cpu_us;     /* of its children */
     bool first;          /* the cluster's cursors were not known before */
     bool reported;       /* something that the cluster did not have */
+    bool homeless;       /* the record has mail of the user, and no home */
     bool gained, shrunk; /* messages or mailboxes have come, or gone, since the last report */
     struct uuid query_after;
     struct dsync *dovecot; /* for QUICK; borrowed. NULL: the step is left out */

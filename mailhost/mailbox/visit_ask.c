@@ -71,6 +71,7 @@ static enum status build(struct ask *a, struct buffer *out)
             return build_deleted(v, out);
         default:
             v->box.lease = v->user->lease.token;
+            v->box.home_elsewhere = v->user->home_elsewhere;
             return report_encode(&v->box, &v->pull.page, &v->slice, out);
     }
 }
@@ -101,7 +102,7 @@ static enum status take_cursor(struct visit *v, const Mq__Cursor *c)
     return s;
 }
 
-static enum status take_mailbox(struct visit *v, const Mq__Mailbox *b)
+static enum status take_mailbox(struct visit *v, const Mq__Mailbox *b, const Mq__Home *home)
 {
     struct uuid guid;
     if (b->guid.len != sizeof(guid.bytes)) {
@@ -111,6 +112,12 @@ static enum status take_mailbox(struct visit *v, const Mq__Mailbox *b)
     struct feed_mailbox *m = feed_user_find(v->user, &guid);
     if (m != NULL) {
         m->subscribed = b->subscribed;
+    }
+    /* The first report of a new home deletes nothing. So it must not wait for the next change. */
+    const Mq__StoreCursor *here = user_record_store(b, v->world->config->store);
+    if (m != NULL && here != NULL && !here->lead && home != NULL &&
+        strcmp(home->store, here->store) == 0) {
+        m->cursor.resync = true;
     }
     v->query_after = guid;
     return OK;
@@ -136,8 +143,9 @@ static void query_answered(struct visit *v, const Mq__QueryResult *r)
         feed_user_unload(v->user);
     }
     for (size_t i = 0; i < rows && s == OK; i++) {
-        s = cursors ? take_cursor(v, r->cursors[i]) : take_mailbox(v, r->mailboxes[i]);
+        s = cursors ? take_cursor(v, r->cursors[i]) : take_mailbox(v, r->mailboxes[i], r->home);
     }
+    v->homeless = !cursors && r->home == NULL;
     if (s == OK && !cursors && r->home != NULL) {
         v->user->leads = strcmp(r->home->store, v->world->config->store) == 0;
         repair_follow(&v->user->copy.repair, v->user->leads ? r->home : NULL);
@@ -186,6 +194,7 @@ static void applied(struct visit *v, const struct report_place *place)
             break;
         default:
             v->user->leads = place->finished ? place->counted : v->user->leads;
+            v->homeless = place->homeless;
             visit_slice_applied(v, place);
             break;
     }

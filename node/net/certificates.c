@@ -64,22 +64,6 @@ void certificates_close(struct certificates *c)
 /* ---- again ---- */
 
 /* The open connections of revoked certificates are closed, too. */
-static void close_revoked(struct certificates *c)
-{
-    char text[TLS_REVOKED_TEXT_SIZE];
-    list_each(at, &c->self->loop->connections)
-    {
-        struct connection *connection = container_of(at, struct connection, link);
-        if (connection->tls != NULL && !connection_closing(connection) &&
-            tls_revoked(connection->tls, text)) {
-            log_warn(
-                "event=connection.revoked message=MQ-CONNECTION-REFUSED address=%s text=\"%s\"",
-                connection->address, text);
-            connection_close(connection, STATUS_TLS, "%s", text);
-        }
-    }
-}
-
 static void keep_old(struct certificates *c, struct tls_context *old)
 {
     struct tls_context **slot = &c->old[c->reloads++ % CERTIFICATES_OLD_MAX];
@@ -109,7 +93,7 @@ void certificates_reload(struct certificates *c)
     const char *id;
     c->refused = false;
     if (read_list(c, &e) == OK) {
-        close_revoked(c);
+        connection_close_revoked(c->self->loop);
         log_info("event=tls.revoked_read certificates=%u", c->revoked.n);
     } else {
         refused(c, "MQ-TLS-FILES", &e);

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/log_line.h"
 #include "base/must.h"
 #include "base/text.h"
 #include "proto/net/loop.h"
@@ -577,6 +578,22 @@ static void tick(struct connection *c, uint64_t now_ms, uint64_t wall_ms)
         }
         c->flight_at = c->flight.size - left;
         c->write_since_ms = now_ms;
+    }
+}
+
+void connection_close_revoked(struct loop *l)
+{
+    char text[TLS_REVOKED_TEXT_SIZE];
+    list_each(at, &l->connections)
+    {
+        struct connection *connection = container_of(at, struct connection, link);
+        if (connection->tls != NULL && !connection_closing(connection) &&
+            tls_revoked(connection->tls, text)) {
+            log_warn(
+                "event=connection.revoked message=MQ-CONNECTION-REFUSED address=%s text=\"%s\"",
+                connection->address[0] != '\0' ? connection->address : "-", text);
+            connection_close(connection, STATUS_TLS, "%s", text);
+        }
     }
 }
 

@@ -133,6 +133,9 @@ void connection_set_established(struct connection *c, uint32_t silence_ms_max);
  * Without this the end of a machine or of a firewall's memory would never be noticed. */
 void connection_keep_alive(uv_tcp_t *tcp);
 
+/* The list of revoked certificates was read again: closes the connections that it names. */
+void connection_close_revoked(struct loop *l);
+
 /* struct loop_ops.flush */
 void connection_flush_all(struct loop *l);
 /* Each LOOP_TICK_MS: closes what has passed a deadline. wall_ms: Unix time, for certificates that

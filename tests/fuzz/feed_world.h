@@ -144,7 +144,7 @@ static void world_disconnect(void)
 
 static void world_open(const uint8_t *in, size_t size)
 {
-    struct uuid any = {{0}};
+    static const struct uuid any;
     struct uplink *u = &world.uplink;
     memset(&world.problems, 0, sizeof(world.problems));
     world.source.at = in;

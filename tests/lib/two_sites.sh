@@ -72,6 +72,7 @@ two_sites_feed() {
             "users_file = $DOVECOT_USERS_FILE" "sweep_interval = 2s" \
             "hints = 127.0.0.1:${TWO_SITES_HINTS[$site]}" '[postfix]' 'enabled = no' \
             '[copy]' "listen = 127.0.0.1:${TWO_SITES_PORT[$site]}"
+        printf '[feed]\nstate_directory = %s\n[copy]\n' "$TWO_SITES/state-$site"
         echo "to = $other@127.0.0.1:${TWO_SITES_PORT[$other]}"
         echo "kept_directory = $TWO_SITES/$site/kept"
     } >"$file" 2>/dev/null

@@ -64,7 +64,7 @@ def test_the_users_of_a_lost_site_get_another_home(sites, beijing, shanghai, clu
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     assert [user for user in unreadable if cluster.home_of(user) == "shanghai"] == []
     # The new home repeats no UID that the lost site may have given out.
-    assert shanghai.dovecot.number(ANNA, "uidnext") >= uidnext + 1000
+    assert shanghai.dovecot.number(ANNA, "uidnext") >= uidnext + 100_000
     shanghai.dovecot.deliver(ANNA, 3)
 
     beijing.dovecot.start()

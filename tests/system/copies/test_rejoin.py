@@ -44,6 +44,8 @@ def test_stranded_mail_comes_home_although_feeds_are_killed(sites, beijing, shan
     # Anna gets another home, and goes on there.
     cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off killed", confirm=ANNA)
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
+    # A deletion before the first report of the new home would count as a loss.
+    eventually(lambda: cluster.is_led_by("shanghai", ANNA, "INBOX"))
     late = anna.gets_mail_by_lmtp(at=shanghai, count=10)
     shanghai.dovecot.adm(rf"flags add -u {ANNA} '\Flagged' mailbox INBOX uid 10:30")
     anna.deletes(early[49:52], at=shanghai)

@@ -62,11 +62,15 @@ class Cluster:
             f"role = {'witness' if node.site == 'witness' else 'data'}\n"
             f"socket = {node.dir}/sock\n" for node in self.nodes.values()) + SHARDS + more)
         run(self.lab.build / "bin/clusterctl", "init", "--from", topology, "--out", self.dir)
+        self.tune_nodes(settings)
+        for node in self.nodes.values():
+            if link:
+                self._dial_by(link, node)
+
+    def tune_nodes(self, settings=None):
         for node in self.nodes.values():
             with (node.dir / "mailquorumd.conf").open("a") as config:
                 config.write(ini({**SETTINGS, **(settings or {})}))
-            if link:
-                self._dial_by(link, node)
 
     def _dial_by(self, link, node):
         # All ports have five digits, so the strings in the protobuf file keep their lengths.
@@ -149,3 +153,9 @@ class Cluster:
         """Returns the store that is the user's home, or None during a move."""
         home = self.ask(f"home show {user}")
         return None if home["next"] else home["home"]
+
+    def is_led_by(self, store, user, mailbox):
+        """Returns whether the record follows this store, which has reported the whole mailbox."""
+        stores = self.ask(f"mailbox show {user} {mailbox}")["mailbox"]["stores"]
+        return any(row["store"] == store and row["lead"] and int(row["modseq"]) > 0
+                   for row in stores)

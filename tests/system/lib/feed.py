@@ -19,6 +19,7 @@ class Feed(Process):
         dovecot.before_start = self._configure_anew
         self.settings = {
             "feed.user": "daemon",
+            "feed.state_directory": self.lab.dir / f"{self.name}.state",
             "feed.lease_ttl": "5s",  # a feed that was killed waits so long for its old lease
             "tls.ca": cluster.dir / "operator/ca.crt",
             "tls.certificate": self._certificate,

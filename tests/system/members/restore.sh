@@ -55,7 +55,7 @@ refusals() {
 check a_damaged_file_and_other_shards_are_refused refusals
 
 restored() {
-    restore "$D/snap" "$D/new.ini" && cluster_use "$D/new" && [[ ! -e $D/new/w9/shard-1.seed ]] &&
+    restore "$D/snap" "$D/new.ini" >"$D/restored" && cluster_use "$D/new" && [[ ! -e $D/new/w9/shard-1.seed ]] &&
         cluster_start b9 s9 w9 && is_well && records | diff "$D/before" - && SUITE_NOTE=" $(wc -l <"$D/before") lines"
 }
 check its_records_are_equal restored
@@ -65,6 +65,7 @@ feeds_find_it() {
     for site in beijing shanghai; do
         two_sites_kill $site
         sed -i "/^nodes = ..2@/d; s/^nodes = .*/nodes = ${site:0:1}9@$(cluster_address "${site:0:1}9")/" "$D/feed-$site.conf"
+        sed -n "/^ *sed -i/s|mailfeed.conf|$D/feed-$site.conf|p" "$D/restored" | sh || return 1
         "$CLUSTER_BIN/mailfeed" "$D/feed-$site.conf" >>"$D/feed-$site.log" 2>&1 </dev/null &
         TWO_SITES_PID[$site]=$!
         disown

@@ -84,7 +84,7 @@ static void init_makes_what_each_node_needs_and_no_more(void)
     CHECK(file_has("c/bj1/mailquorumd.conf", "/c/bj1/bootstrap.pb\n"));
     CHECK(file_has("c/operator/clusterctl.conf", "node = wit1@127.0.0.1:13\n"));
     CHECK(file_has("c/mail-beijing/mailfeed.conf",
-                   "[feed]\nnodes = bj1@127.0.0.1:11\nnodes = sh1@127.0.0.1:12\n\n[tls]"));
+                   "[feed]\nnodes = bj1@127.0.0.1:11\nnodes = sh1@127.0.0.1:12\ncluster_id = "));
     CHECK(file_has("c/mail-shanghai/mailfeed.conf", "/c/mail-shanghai/host.key\n"));
     CHECK(file_has("c/bj1/mailquorumd.conf", "log_key = ") && file_has("c/bj1/log.key", "key-1 "));
     CHECK(!file_has("c/wit1/mailquorumd.conf", "log_key"));

@@ -19,7 +19,7 @@ static void on_stopped(struct uplink *u)
 static void a_silent_resolver_does_not_keep_it_from_the_next_node(void)
 {
     static const struct setting_list nodes = {2, {"a@a.example:1", "b@127.0.0.1:1"}};
-    struct uuid any = {{0}};
+    static const struct uuid any;
     uv_loop_t loop;
     CHECK_EQ(uv_loop_init(&loop), 0);
     uplink.stopped = on_stopped;
@@ -58,7 +58,7 @@ static int listen_on_loopback(unsigned *out_port)
 static void a_dead_first_address_does_not_keep_it_from_the_second(void)
 {
     static struct setting_list nodes = {.n = 1};
-    struct uuid any = {{0}};
+    static const struct uuid any;
     uv_loop_t loop;
     unsigned port;
     int fd = listen_on_loopback(&port);

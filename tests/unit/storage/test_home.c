@@ -15,11 +15,14 @@ static void open_home(struct rig *r)
     owner_at(r, "ada", "beijing");
 }
 
+static bool home_elsewhere; /* as the feed of the next report believes */
+
 /* Everything that the store has in mailbox 1: "A1 B2" is message A under UID 1, and B under 2. */
 static enum status report_said(struct rig *r, const char *store, const char *messages)
 {
     speak(r, store);
     struct report *p = report_new(r, "ada", store, 1, 0, 5 + r->index);
+    p->c.home_elsewhere = home_elsewhere;
     for (const char *at = messages; *at != '\0'; at += at[2] == '\0' ? 2 : 3) {
         report_message(p, (uint32_t)(at[1] - '0'), 0, 100);
         memset(p->guids[p->c.n_messages - 1], at[0], 16);
@@ -237,13 +240,14 @@ static enum status confirm(struct rig *r, const char *store, uint64_t generation
 }
 
 /* Users of this store, as a feed asks: "ada " */
-static const char *users_of(struct rig *r, const char *store, bool moving)
+static const char *watched(struct rig *r, const char *store, bool copies, uint64_t changed_ms)
 {
     static char text[100];
     enum status s;
     RIG_QUERY(q, HOMES, homes, Mq__QueryHomes, MQ__QUERY_HOMES__INIT);
     q_homes.store = (char *)(uintptr_t)store;
-    q_homes.moving = moving;
+    q_homes.copies = copies;
+    q_homes.changed_ms = changed_ms;
     Mq__QueryResult *result = rig_query(r, &q, &s);
     CHECK_OK(s);
     text[0] = '\0';
@@ -253,6 +257,11 @@ static const char *users_of(struct rig *r, const char *store, bool moving)
     }
     mq__query_result__free_unpacked(result, NULL);
     return text;
+}
+
+static const char *users_of(struct rig *r, const char *store)
+{
+    return watched(r, store, false, 0);
 }
 
 static void open_two(struct rig *r)
@@ -266,22 +275,20 @@ static void a_home_moves_when_the_feed_of_the_next_one_confirms(void)
 {
     struct rig r;
     open_two(&r);
-    CHECK_STR_EQ(users_of(&r, "copy", false), "");
+    CHECK_STR_EQ(users_of(&r, "copy"), "");
     CHECK_OK(set_home(&r, "copy", 1, "no power"));
     CHECK_OK(set_home(&r, "copy", 1, "no power")); /* said twice */
     CHECK_STR_EQ(home(&r), "home 1 > copy");
-    CHECK_STR_EQ(users_of(&r, "copy", true), "ada ");
-    CHECK_STR_EQ(users_of(&r, "home", true), "");
+    CHECK_STR_EQ(users_of(&r, "copy"), "ada ");
     CHECK_OK(report_said(&r, "copy", "")); /* the old home still leads */
     CHECK_STR_EQ(record(&r), "A1:home B2:home | home 2 copy 0");
     CHECK_OK(report_said(&r, "copy", "A1"));
     CHECK_OK(confirm(&r, "copy", 2));
     CHECK_OK(confirm(&r, "copy", 2));
     CHECK_STR_EQ(home(&r), "copy 2");
-    CHECK_STR_EQ(users_of(&r, "copy", true), "");
-    CHECK_STR_EQ(users_of(&r, "copy", false), "ada ");
-    CHECK_STR_EQ(users_of(&r, "home", false), "");
-    CHECK_STR_EQ(users_of(&r, "", false), "ada ");
+    CHECK_STR_EQ(users_of(&r, "copy"), "ada ");
+    CHECK_STR_EQ(users_of(&r, "home"), "");
+    CHECK_STR_EQ(users_of(&r, ""), "ada ");
     rig_check_digest(&r);
     rig_close(&r);
 }
@@ -297,6 +304,60 @@ static void after_a_move_the_old_home_removes_nothing(void)
     CHECK_OK(report_said(&r, "copy", "A1 C3"));
     CHECK_OK(report_said(&r, "copy", "C3"));
     CHECK_STR_EQ(record(&r), "B2:home C3:copy | home 1 copy 1");
+    rig_close(&r);
+}
+
+/* The copy has lost B after its last report. The old home reports in between, or does not. */
+static void what_a_new_home_lacks_in_its_first_report_is_absent_and_not_deleted(void)
+{
+    for (int old_home_reports = 0; old_home_reports < 2; old_home_reports++) {
+        struct rig r;
+        open_home(&r);
+        CHECK_OK(report_said(&r, "home", "A1 B2 C3"));
+        CHECK_OK(report_said(&r, "copy", "A1 B2 C3"));
+        CHECK_OK(set_home(&r, "copy", 1, "no power"));
+        CHECK_OK(confirm(&r, "copy", 2));
+        CHECK_OK(old_home_reports ? report_said(&r, "home", "A1 B2 C3") : OK);
+        CHECK_OK(report_said(&r, "copy", "A1 C3"));
+        CHECK_STR_EQ(record(&r), "A1:home,copy B2:home C3:home,copy | home 3 copy 2");
+        CHECK_OK(report_said(&r, "copy", "A1")); /* this one is a deletion */
+        CHECK_STR_EQ(record(&r), "A1:home,copy B2:home | home 2 copy 1");
+        rig_close(&r);
+    }
+}
+
+static void a_home_that_comes_back_deletes_nothing_that_it_lost_as_a_copy(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_OK(confirm(&r, "copy", 2));
+    r.time_ms += 1000;
+    CHECK_OK(set_home(&r, "home", 2, "no power"));
+    CHECK_OK(confirm(&r, "home", 3));
+    CHECK_OK(report_said(&r, "home", "B2"));
+    CHECK_STR_EQ(record(&r), "A1:copy B2:home | home 1 copy 1");
+    rig_close(&r);
+}
+
+static void a_forgotten_home_comes_back_only_by_an_order_and_with_a_higher_generation(void)
+{
+    struct rig r;
+    open_home(&r);
+    home_elsewhere = true;
+    CHECK_OK(report_said(&r, "home", "A1"));
+    home_elsewhere = false;
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    CHECK(r.result->report->homeless);
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(set_home(&r, "copy", 0, ""));
+    RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
+    c_home_confirm.user = (char *)(uintptr_t) "ada";
+    c_home_confirm.store = (char *)(uintptr_t) "copy";
+    c_home_confirm.generation = 1;
+    c_home_confirm.known_generation = 4;
+    CHECK_OK(rig_run(&r, &c));
+    CHECK_STR_EQ(home(&r), "copy 5");
     rig_close(&r);
 }
 
@@ -446,6 +507,41 @@ static void the_store_to_which_a_home_copies_its_users_may_read_them(void)
     name_copy(&r, "");
     CHECK_EQ(seen_by(&r, "copy"), 0);
     rig_check_digest(&r);
+    rig_close(&r);
+}
+
+static void a_feed_watches_the_homes_of_its_store_and_of_its_partner(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_STR_EQ(watched(&r, "copy", true, 0), "");
+    name_copy(&r, "copy");
+    CHECK_STR_EQ(watched(&r, "copy", true, 0), "ada ");
+    uint64_t since_ms = r.time_ms += 1000;
+    CHECK_STR_EQ(watched(&r, "home", true, since_ms), "");
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_STR_EQ(watched(&r, "home", true, since_ms), "ada ");
+    since_ms = r.time_ms += 1000;
+    CHECK_STR_EQ(watched(&r, "copy", true, since_ms), "");
+    RIG_COMMAND(c, USER_RENAME, user_rename, Mq__UserRename, MQ__USER_RENAME__INIT);
+    c_user_rename.user = (char *)(uintptr_t) "ada";
+    c_user_rename.to = (char *)(uintptr_t) "eve";
+    CHECK_OK(rig_run(&r, &c));
+    CHECK_STR_EQ(watched(&r, "copy", true, since_ms), "eve ");
+    rig_close(&r);
+}
+
+static void a_third_store_cannot_report_a_user_who_is_copied(void)
+{
+    struct rig r;
+    open_home(&r);
+    CHECK_OK(report_said(&r, "home", "A1"));
+    name_copy(&r, "copy");
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    CHECK_REFUSED(&r, report_said(&r, "third", "A1 X2"), REFUSAL_STORE_STRANGER);
+    CHECK_STR_EQ(record(&r), "A1:home,copy | home 1 copy 1");
+    CHECK_OK(set_home(&r, "third", 1, "no power"));
+    CHECK_OK(report_said(&r, "third", "A1"));
     rig_close(&r);
 }
 
@@ -724,6 +820,11 @@ CHECK_MAIN
     RUN(a_forgotten_home_ends_and_the_next_one_has_a_higher_generation);
     RUN(a_home_moves_when_the_feed_of_the_next_one_confirms);
     RUN(after_a_move_the_old_home_removes_nothing);
+    RUN(what_a_new_home_lacks_in_its_first_report_is_absent_and_not_deleted);
+    RUN(a_home_that_comes_back_deletes_nothing_that_it_lost_as_a_copy);
+    RUN(a_forgotten_home_comes_back_only_by_an_order_and_with_a_higher_generation);
+    RUN(a_feed_watches_the_homes_of_its_store_and_of_its_partner);
+    RUN(a_third_store_cannot_report_a_user_who_is_copied);
     RUN(a_plan_is_taken_back_and_a_late_confirmation_is_refused);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
     RUN(a_store_that_is_forgotten_is_no_next_home);

@@ -1,0 +1,453 @@
+/* The file has three kinds of lines. A tab separates their fields:
+ *
+ *   cluster ID
+ *   partner VERSION STORE@host:port
+ *   home GENERATION CHANGED_MS open|closed STORE USER
+ *
+ * A user is never removed: a user database that is empty for a moment must not open the gate. */
+#include "mailhost/copy/homes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/log_line.h"
+
+#define FIELDS 6u
+
+/* ---- decisions ---- */
+
+struct homes_plan homes_plan(const struct known_home *known, const Mq__Home *row, const char *here)
+{
+    struct homes_plan p = {.home = *known};
+    bool higher = row->store[0] != '\0' && row->generation > known->generation;
+    /* A backup may have an order that was carried out, or taken back, long ago. */
+    bool counts = higher || row->changed_ms >= known->changed_ms;
+    if (higher) {
+        snprintf(p.home.store, sizeof(p.home.store), "%s", row->store);
+        p.home.generation = row->generation;
+    }
+    if (counts) {
+        p.home.changed_ms = row->changed_ms;
+        p.home.closed = p.moves_here = strcmp(row->next, here) == 0;
+    }
+    p.disputed = strcmp(p.home.store, row->store) != 0 ||
+                 (!counts && (p.home.closed || row->next[0] != '\0'));
+    return p;
+}
+
+static struct home_user *find(const struct homes *h, const char *user);
+
+enum mail_end homes_admit(struct homes *h, const char *user, const char *from, uint64_t since_ms)
+{
+    const struct home_user *u = find(h, user);
+    if (u != NULL && !u->home.closed && strcmp(u->home.store, from) == 0 &&
+        strcmp(from, h->config->store) != 0) {
+        return homes_synced(h, u)     ? MAIL_END_DONE
+               : h->file.failed == OK ? MAIL_END_AGAIN
+                                      : MAIL_END_UNSURE;
+    }
+    if (u != NULL && u->asked_ms >= since_ms) {
+        return u->home.generation == 0 ? MAIL_END_NO_HOME : MAIL_END_NOT_HOME;
+    }
+    if (homes_alone(h)) {
+        return MAIL_END_UNSURE; /* the sender may know a later generation, and must try again */
+    }
+    homes_ask(h, user);
+    return MAIL_END_AGAIN;
+}
+
+bool homes_alone(const struct homes *h)
+{
+    return uv_now(h->loop) > h->watch.heard_ms + HOMES_ALONE_MS;
+}
+
+/* ---- the table ---- */
+
+static size_t bucket_of(const char *user)
+{
+    return hash_bytes(HASH_START, user, strlen(user)) % HOMES_BUCKETS;
+}
+
+static struct home_user *find(const struct homes *h, const char *user)
+{
+    struct home_user *u = h->buckets[bucket_of(user)];
+    while (u != NULL && strcmp(u->name, user) != 0) {
+        u = u->next;
+    }
+    return u;
+}
+
+struct home_user *homes_find(const struct homes *h, const char *user)
+{
+    struct home_user *u = find(h, user);
+    return u != NULL && u->home.generation != 0 ? u : NULL;
+}
+
+/* NULL: out of memory. */
+static struct home_user *find_or_add(struct homes *h, const char *user)
+{
+    struct home_user *u = find(h, user), **first = &h->buckets[bucket_of(user)];
+    if (u == NULL && (u = calloc(1, sizeof(*u) + strlen(user) + 1)) != NULL) {
+        memcpy(u->name, user, strlen(user) + 1);
+        u->next = *first;
+        *first = u;
+    }
+    return u;
+}
+
+static void set_member(struct list *all, uint64_t *n, struct list *link, bool member)
+{
+    if (member && !list_linked(link)) {
+        list_push_back(all, link);
+        ++*n;
+    } else if (!member && list_linked(link)) {
+        list_remove(link);
+        --*n;
+    }
+}
+
+void homes_moved(struct homes *h, struct home_user *u)
+{
+    set_member(&h->moving, &h->moving_n, &u->move, false);
+    u->failures = 0;
+    u->not_before_ms = 0;
+}
+
+static void dispute(struct homes *h, struct home_user *u, bool disputed)
+{
+    if (disputed && !list_linked(&u->dispute)) {
+        log_warn("event=home.unconfirmed message=MQ-HOME-UNCONFIRMED user=%s home=%s", u->name,
+                 u->home.store);
+    }
+    set_member(&h->disputed, &h->disputed_n, &u->dispute, disputed);
+}
+
+void homes_forgotten(struct homes *h, const char *user)
+{
+    const struct home_user *u = homes_find(h, user);
+    /* The copy often reports first. Only the home knows that no home is going to arise. */
+    if (u != NULL && strcmp(u->home.store, h->config->store) == 0) {
+        homes_ask(h, user);
+        dispute(h, find(h, user), true);
+    }
+}
+
+/* ---- the file ---- */
+
+static void add_cluster(struct homes *h)
+{
+    char id[UUID_TEXT_SIZE];
+    uuid_format(&h->config->cluster, id);
+    state_file_add(&h->file, "cluster\t%s", id);
+}
+
+static void add_partner(struct homes *h)
+{
+    state_file_add(&h->file, "partner\t%" PRIu64 "\t%s", h->partner_version, h->partner);
+}
+
+static uint64_t add_user(struct homes *h, const struct home_user *u)
+{
+    return state_file_add(&h->file, "home\t%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t%s",
+                          u->home.generation, u->home.changed_ms,
+                          u->home.closed ? "closed" : "open", u->home.store, u->name);
+}
+
+static void add_all(struct state_file *f)
+{
+    struct homes *h = container_of(f, struct homes, file);
+    add_cluster(h);
+    add_partner(h);
+    for (size_t i = 0; i < HOMES_BUCKETS; i++) {
+        for (const struct home_user *u = h->buckets[i]; u != NULL; u = u->next) {
+            (void)add_user(h, u);
+        }
+    }
+}
+
+static bool take_line(struct state_file *f, char *line)
+{
+    struct homes *h = container_of(f, struct homes, file);
+    char *field[FIELDS] = {""};
+    unsigned n = 0;
+    while (n < FIELDS && line != NULL) {
+        field[n++] = strsep(&line, "\t");
+    }
+    if (n == 2 && strcmp(field[0], "cluster") == 0) {
+        return uuid_parse(field[1], &h->config->cluster);
+    }
+    if (n == 3 && strcmp(field[0], "partner") == 0) {
+        h->partner_version = strtoull(field[1], NULL, 10);
+        snprintf(h->partner, sizeof(h->partner), "%s", field[2]);
+        return true;
+    }
+    struct home_user *u =
+        n == FIELDS && strcmp(field[0], "home") == 0 && doveadm_user_valid(field[5])
+            ? find_or_add(h, field[5])
+            : NULL;
+    if (u != NULL) {
+        u->home.generation = strtoull(field[1], NULL, 10);
+        u->home.changed_ms = strtoull(field[2], NULL, 10);
+        u->home.closed = strcmp(field[3], "open") != 0;
+        snprintf(u->home.store, sizeof(u->home.store), "%s", field[4]);
+    }
+    return u != NULL;
+}
+
+/* A node must not be able to add fields or lines to the file. */
+static bool fits(const char *text, size_t size)
+{
+    return strlen(text) < size && strpbrk(text, "\t\n") == NULL;
+}
+
+void homes_bind(struct homes *h, const struct uuid *cluster)
+{
+    char id[UUID_TEXT_SIZE];
+    if (uuid_zero(&h->config->cluster) && !uuid_zero(cluster)) {
+        h->config->cluster = *cluster;
+        add_cluster(h);
+        uuid_format(cluster, id);
+        log_info("event=feed.bound cluster=%s", id);
+    }
+}
+
+void homes_keep_partner(struct homes *h, const char *to, uint64_t version)
+{
+    if (fits(to, sizeof(h->partner)) &&
+        (version != h->partner_version || strcmp(to, h->partner) != 0)) {
+        snprintf(h->partner, sizeof(h->partner), "%s", to);
+        h->partner_version = version;
+        add_partner(h);
+    }
+}
+
+/* ---- what the record says ---- */
+
+static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, uint64_t read_ms)
+{
+    if (read_ms < u->read_ms || !fits(row->store, sizeof(u->home.store))) {
+        return;
+    }
+    struct known_home before = u->home;
+    struct homes_plan p = homes_plan(&before, row, h->config->store);
+    bool changes = strcmp(p.home.store, before.store) != 0 || p.home.closed != before.closed;
+    u->read_ms = read_ms;
+    u->home = p.home;
+    if (changes || p.home.generation != before.generation ||
+        p.home.changed_ms != before.changed_ms) {
+        uint64_t line = add_user(h, u);
+        u->line = changes ? line : u->line;
+    }
+    dispute(h, u, p.disputed);
+    u->move_generation = row->generation + 1;
+    if (p.moves_here) {
+        set_member(&h->moving, &h->moving_n, &u->move, true);
+    } else {
+        homes_moved(h, u);
+    }
+    if (changes) {
+        h->changed(h->arg, u);
+    }
+}
+
+static void on_answer(struct call *c)
+{
+    struct homes *h = c->arg;
+    const struct home_question *q = container_of(c, struct home_question, call);
+    bool answered =
+        c->status == OK || c->status == STATUS_NOT_FOUND || c->status == STATUS_NO_SHARD;
+    struct home_user *u = answered ? find_or_add(h, q->user) : NULL;
+    if (u != NULL) {
+        u->asked_ms = q->began_ms;
+    }
+    if (u != NULL && c->rows != NULL && c->rows->home != NULL) {
+        take_row(h, u, c->rows->home, c->rows->applied_ms);
+    }
+}
+
+/* NULL: this user has a question under way, or there is no room. */
+static struct home_question *question_for(struct homes *h, const char *user)
+{
+    struct home_question *unused = NULL;
+    for (unsigned i = 0; i < HOMES_QUESTIONS_MAX; i++) {
+        struct home_question *q = &h->questions[i];
+        if (q->call.waits && strcmp(q->user, user) == 0) {
+            return NULL;
+        }
+        unused = q->call.waits ? unused : q;
+    }
+    return unused;
+}
+
+void homes_ask(struct homes *h, const char *user)
+{
+    Mq__Query query = MQ__QUERY__INIT;
+    Mq__QueryMailboxes m = MQ__QUERY_MAILBOXES__INIT;
+    struct home_question *q = question_for(h, user);
+    if (q == NULL) {
+        return;
+    }
+    snprintf(q->user, sizeof(q->user), "%s", user);
+    q->began_ms = uv_now(h->loop);
+    m.user = q->user;
+    m.limit = 1;
+    query.body_case = MQ__QUERY__BODY_MAILBOXES;
+    query.mailboxes = &m;
+    q->call = (struct call){.user = q->user, .done = on_answer, .arg = h};
+    (void)call_start(&q->call, h->uplink, &query.base); /* whoever needs it asks again */
+}
+
+/* ---- the watch ---- */
+
+static void watch_next(struct homes *h);
+
+/* The partner can bring any number of names into the record. Only our own take memory here. */
+static bool take_page(struct homes *h, const Mq__QueryResult *r)
+{
+    for (size_t i = 0; i < r->n_homes; i++) {
+        const Mq__Home *row = r->homes[i];
+        if (!doveadm_user_valid(row->user) ||
+            (strcmp(row->next, h->config->store) != 0 && find(h, row->user) == NULL &&
+             !h->has_user(h->arg, row->user))) {
+            continue;
+        }
+        struct home_user *u = find_or_add(h, row->user);
+        if (u == NULL) {
+            return false;
+        }
+        take_row(h, u, row, r->applied_ms);
+    }
+    return !r->more || (r->loss_after.len > 0 && r->loss_after.len <= sizeof(h->watch.after));
+}
+
+static void on_page(struct call *c)
+{
+    struct homes *h = c->arg;
+    const Mq__QueryResult *r = c->rows;
+    bool taken = r != NULL && take_page(h, r);
+    if (taken && h->watch.after_size == 0) {
+        h->watch.first_page_ms = r->applied_ms;
+    }
+    h->watch.after_size = taken && r->more ? r->loss_after.len : 0;
+    if (h->watch.after_size > 0) {
+        memcpy(h->watch.after, r->loss_after.data, h->watch.after_size);
+    } else if (taken) {
+        h->watch.since_ms[h->watch.shard++] = h->watch.first_page_ms;
+    } else {
+        h->watch.failed = h->watch.failed || c->status != STATUS_NO_SHARD;
+        h->watch.fails = h->watch.fails || h->watch.failed;
+        h->watch.shard++;
+    }
+    h->watch.heard_ms = taken && !h->watch.fails ? uv_now(h->loop) : h->watch.heard_ms;
+    watch_next(h);
+}
+
+/* The directory has no homes. It shows a feed that copies whether there is a quorum, before any
+ * user has a shard. */
+static bool is_watched(const struct homes *h, shard_id shard)
+{
+    return shard == SHARD_DIRECTORY ? h->config->copy_store[0] != '\0'
+                                    : h->has_shard(h->arg, shard);
+}
+
+static void watch_next(struct homes *h)
+{
+    Mq__Query q = MQ__QUERY__INIT;
+    Mq__QueryHomes m = MQ__QUERY_HOMES__INIT;
+    while (h->watch.shard < SHARDS_MAX && !is_watched(h, h->watch.shard)) {
+        h->watch.shard++;
+    }
+    if (h->watch.shard == SHARDS_MAX) {
+        h->watch.heard_ms = h->watch.failed ? h->watch.heard_ms : uv_now(h->loop);
+        h->watch.fails = h->watch.failed;
+        h->watch.failed = false;
+        h->watch.shard = SHARD_DIRECTORY;
+        h->watch.next_ms = uv_now(h->loop) + HOMES_WATCH_MS;
+        return;
+    }
+    m.store = h->config->store;
+    m.copies = true;
+    m.changed_ms = h->watch.since_ms[h->watch.shard];
+    m.after = (ProtobufCBinaryData){h->watch.after_size, h->watch.after};
+    q.body_case = MQ__QUERY__BODY_HOMES;
+    q.homes = &m;
+    h->watch.call = (struct call){.shard = h->watch.shard, .done = on_page, .arg = h};
+    (void)call_start(&h->watch.call, h->uplink, &q.base); /* if not, the next tick asks */
+}
+
+/* ---- the owner ---- */
+
+static void say_problems(struct homes *h)
+{
+    const struct feed_config *c = h->config;
+    uint64_t now_ms = clock_wall_ms(&clock_system);
+    if (h->disputed_n == 0) {
+        problem_clear(h->problems, PROBLEM_HOME, "");
+    } else {
+        const struct home_user *u = container_of(h->disputed.next, struct home_user, dispute);
+        problem_raise(
+            h->problems, PROBLEM_HOME, "", now_ms,
+            &(struct problem_facts){.names = {u->name, u->home.closed ? c->store : u->home.store},
+                                    .numbers = {h->disputed_n}});
+    }
+    if (h->file.failed == OK && (h->file.directory >= 0 || c->copy_store[0] == '\0')) {
+        problem_clear(h->problems, PROBLEM_STATE, "");
+    } else {
+        problem_raise(
+            h->problems, PROBLEM_STATE, "", now_ms,
+            &(struct problem_facts){.cause = h->file.directory < 0 ? CAUSE_UNSET : CAUSE_NONE,
+                                    .names = {c->state_directory},
+                                    .numbers = {h->file.failed}});
+    }
+}
+
+void homes_tick(struct homes *h)
+{
+    if (h->config->dovecot && !h->watch.call.waits && uv_now(h->loop) >= h->watch.next_ms &&
+        uplink_ready(h->uplink)) {
+        watch_next(h);
+    }
+    state_file_turn(&h->file, h->loop);
+    say_problems(h);
+}
+
+enum status homes_open(struct homes *h, struct error *e)
+{
+    struct feed_config *c = h->config;
+    struct uuid wanted = c->cluster;
+    list_init(&h->disputed);
+    list_init(&h->moving);
+    h->watch.heard_ms = uv_now(h->loop);
+    h->file.directory = c->state_directory[0] != '\0' ? c->state : -1;
+    h->file.add_all = add_all;
+    c->cluster = (struct uuid){0};
+    enum status s = state_file_read(&h->file, take_line);
+    if (s != OK) {
+        return error_set(e, s,
+                         "cannot read %s/homes: %s. What to do: if the file is damaged, check that "
+                         "clusterctl home list is right, and remove the file",
+                         c->state_directory, status_text(s));
+    }
+    if (!uuid_zero(&wanted) && !uuid_equal(&wanted, &c->cluster)) {
+        c->cluster = (struct uuid){0};
+        h->partner_version = 0; /* a backup has older versions of the settings */
+        homes_bind(h, &wanted);
+    }
+    return OK;
+}
+
+void homes_deinit(struct homes *h)
+{
+    for (size_t i = 0; i < HOMES_BUCKETS; i++) {
+        while (h->buckets[i] != NULL) {
+            struct home_user *u = h->buckets[i];
+            h->buckets[i] = u->next;
+            free(u);
+        }
+    }
+    state_file_deinit(&h->file);
+}

@@ -1,0 +1,128 @@
+/* What a feed must know without the nodes: its cluster, its partner, and the home of each user. A
+ * handle; one in each feed. It keeps all this in a synced file (state_file.h).
+ *
+ *   the watch    asks each shard which homes have changed, every HOMES_WATCH_MS
+ *   a question   asks for one user, if the gate does not know the user or the sender as its home
+ *   homes_plan   decides what a row of the record changes here
+ *   homes_admit  decides whether a store may write a user's mail to this one
+ *
+ * A home changes only for a higher generation. So a record that was restored from a backup, or has
+ * forgotten a user, cannot turn the direction round. The user is *disputed* then: the copying goes
+ * on, and `status` asks an administrator to confirm the home.
+ *
+ * A user who is created while there is no quorum has no home yet. Neither feed can know which of
+ * them should send, so the first copy of this user waits for the nodes. */
+#ifndef MQ_MAILHOST_COPY_HOMES_H
+#define MQ_MAILHOST_COPY_HOMES_H
+
+#include "base/list.h"
+#include "mailhost/base/feed_config.h"
+#include "mailhost/base/problem.h"
+#include "mailhost/cluster/call.h"
+#include "mailhost/copy/state_file.h"
+#include "mailhost/helper/doveadm_command.h"
+
+#define HOMES_BUCKETS       32768u
+#define HOMES_WATCH_MS      2000u
+#define HOMES_ALONE_MS      4000u /* without an answer to the watch */
+#define HOMES_QUESTIONS_MAX 8u    /* at the same time */
+
+/* The part of a user that the file has. */
+struct known_home {
+    char store[NAME_MAX_BYTES + 1];
+    uint64_t generation; /* 0: the home is not known */
+    uint64_t changed_ms; /* Home.changed_ms of the newest row that counted */
+    bool closed;         /* this store is becoming the home, and admits no run */
+};
+
+struct home_user {
+    struct home_user *next; /* in its bucket */
+    struct known_home home;
+    uint64_t line;       /* the file has this home when it has synced so many lines */
+    uint64_t read_ms;    /* replicated time of the newest answer; an older one may come later */
+    uint64_t asked_ms;   /* when the last question that was answered began */
+    struct list dispute; /* homes->disputed */
+    /* While this store shall become the home (takeover.h). */
+    struct list move;         /* homes->moving */
+    uint64_t move_generation; /* that HomeConfirm must name */
+    uint64_t not_before_ms;
+    unsigned failures;
+    char name[];
+};
+
+struct home_question {
+    struct call call;
+    char user[USER_NAME_MAX + 1];
+    uint64_t began_ms;
+};
+
+struct homes {
+    /* Set by the owner before; borrowed. */
+    uv_loop_t *loop;
+    struct feed_config *config; /* its `cluster` follows the file */
+    struct uplink *uplink;
+    struct problems *problems;
+    bool (*has_shard)(void *arg, shard_id shard); /* with users of this store */
+    bool (*has_user)(void *arg, const char *user);
+    /* The user has another home than before, or this store is becoming it. */
+    void (*changed)(void *arg, const struct home_user *u);
+    void *arg;
+    /* What the cluster has said about the partner (FeedAnswer). */
+    char partner[SETTING_ITEM_MAX];
+    uint64_t partner_version;
+    struct state_file file;
+    struct home_user *buckets[HOMES_BUCKETS];
+    struct list disputed, moving;
+    uint64_t disputed_n, moving_n;
+    struct home_question questions[HOMES_QUESTIONS_MAX];
+    struct {
+        struct call call;
+        shard_id shard; /* that is asked, or comes next */
+        uint8_t after[USER_NAME_MAX];
+        size_t after_size;
+        uint64_t first_page_ms;        /* replicated time, of this shard in this round */
+        uint64_t since_ms[SHARDS_MAX]; /* replicated time: all earlier changes are known */
+        uint64_t next_ms, heard_ms;
+        bool fails, failed; /* a shard did not answer: in the last round or this one; in this one */
+    } watch;
+};
+
+/* Reads the file, and sets config->cluster. [feed] cluster_id overrides the file: so root binds the
+ * feed to another cluster. The homes stay then. CORRUPT, or another error of the disk. */
+enum status homes_open(struct homes *h, struct error *e);
+/* To be called often, until the feed closes. */
+void homes_tick(struct homes *h);
+/* After the loop has run out. */
+void homes_deinit(struct homes *h);
+/* A node has answered. The feed belongs to its cluster from now on, if it had none. */
+void homes_bind(struct homes *h, const struct uuid *cluster);
+void homes_keep_partner(struct homes *h, const char *to, uint64_t version);
+
+/* NULL: the home is not known. */
+struct home_user *homes_find(const struct homes *h, const char *user);
+/* May the store `from` write the user's mail to this one? The run waits since since_ms, by the
+ * loop's clock. DONE: yes. AGAIN: a question or a sync is under way, so ask again soon. Else
+ * NOT_HOME, NO_HOME or UNSURE. */
+enum mail_end homes_admit(struct homes *h, const char *user, const char *from, uint64_t since_ms);
+/* Asks the record for the user's home, if there is room for a question. */
+void homes_ask(struct homes *h, const char *user);
+/* The record has mail of this user, and no home. */
+void homes_forgotten(struct homes *h, const char *user);
+/* The takeover of the user has ended. */
+void homes_moved(struct homes *h, struct home_user *u);
+static inline bool homes_synced(const struct homes *h, const struct home_user *u)
+{
+    return u->line <= h->file.synced;
+}
+/* True while a shard of this store's users does not answer: nobody should wait for the record. */
+bool homes_alone(const struct homes *h);
+
+struct homes_plan {
+    struct known_home home;
+    bool disputed;
+    bool moves_here; /* an administrator wants this store to become the home */
+};
+/* row: what the record says. here: this store. Pure. */
+struct homes_plan homes_plan(const struct known_home *known, const Mq__Home *row, const char *here);
+
+#endif

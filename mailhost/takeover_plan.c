@@ -1,0 +1,41 @@
+#include "mailhost/takeover_plan.h"
+
+/* doveadm lists a store that is not mounted without an error. */
+static bool lacks_copy(const struct takeover_facts *f)
+{
+    return f->listed == 0 ? f->recorded > 0 : f->reported > 0 && f->found == 0;
+}
+
+enum takeover_step takeover_plan(const struct takeover_facts *f)
+{
+    if (f->step == TAKEOVER_CONFIRMS && !f->failed) {
+        return TAKEOVER_TAKEN; /* the watch may have seen that already, and ended the order */
+    }
+    if (f->withdrawn || f->failed) {
+        return f->withdrawn ? TAKEOVER_WITHDRAWN : TAKEOVER_FAILED;
+    }
+    switch (f->step) {
+        case TAKEOVER_IDLE:
+            return TAKEOVER_CLOSES;
+        case TAKEOVER_CLOSES:
+            return TAKEOVER_LISTS;
+        case TAKEOVER_LISTS:
+            return TAKEOVER_ASKS;
+        case TAKEOVER_ASKS:
+        case TAKEOVER_RAISES:
+            return lacks_copy(f)           ? TAKEOVER_NO_COPY
+                   : f->raised < f->listed ? TAKEOVER_RAISES
+                                           : TAKEOVER_CONFIRMS;
+        default:
+            return f->step;
+    }
+}
+
+uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t max)
+{
+    if (own >= max || (own > others && own - others >= TAKEOVER_ROOM_MAX)) {
+        return own;
+    }
+    uint64_t highest = own > others ? own : others;
+    return highest < max - TAKEOVER_ROOM ? highest + TAKEOVER_ROOM : max;
+}

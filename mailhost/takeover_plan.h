@@ -1,0 +1,52 @@
+/* The steps by which this store becomes the home of one user. Pure; takeover.h carries them out.
+ *
+ *   CLOSES    The file of the homes says that no run of the old home is admitted any more, and it
+ *             is synced. The runs under way have ended.
+ *   LISTS     doveadm mailbox status: what this store has of the user
+ *   ASKS      the record: the highest numbers that the other stores have given out
+ *   RAISES    UIDNEXT and HIGHESTMODSEQ of each mailbox go above these numbers. The old home may
+ *             have given out many more that it never reported, so there is TAKEOVER_ROOM between.
+ *   CONFIRMS  Only now the record has the new home.
+ *
+ * A user without a copy is not taken over, because a mail store that is not mounted looks the same.
+ * The user waits, and `status` says so. The first mailbox in this store ends that. */
+#ifndef MQ_MAILHOST_TAKEOVER_PLAN_H
+#define MQ_MAILHOST_TAKEOVER_PLAN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define TAKEOVER_ROOM UINT64_C(100000)
+/* Each try raises the numbers again. Tries that fail for weeks must not use up all UIDs. */
+#define TAKEOVER_ROOM_MAX (100 * TAKEOVER_ROOM)
+
+enum takeover_step {
+    TAKEOVER_IDLE,
+    TAKEOVER_CLOSES,
+    TAKEOVER_LISTS,
+    TAKEOVER_ASKS,
+    TAKEOVER_RAISES,
+    TAKEOVER_CONFIRMS,
+    /* The ends. */
+    TAKEOVER_TAKEN,
+    TAKEOVER_FAILED,
+    TAKEOVER_NO_COPY,
+    TAKEOVER_WITHDRAWN
+};
+
+struct takeover_facts {
+    enum takeover_step step; /* that has just ended */
+    bool failed;
+    bool withdrawn;          /* the record has another order by now, or the feed stops */
+    uint32_t listed, raised; /* mailboxes of this store */
+    /* Mailboxes of the record: all, those that this store has reported, and those of them that it
+     * still has. */
+    uint32_t recorded, reported, found;
+};
+
+enum takeover_step takeover_plan(const struct takeover_facts *f);
+/* The next UID or MODSEQ of a mailbox. own: what this store has. others: the highest that another
+ * store has reported. The result is at most `max`, and never below `own`. */
+uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t max);
+
+#endif
