@@ -21,8 +21,8 @@ enum configure_mode {
 };
 
 /* Tells its steps on stdout. Dovecot's own complaints go to stderr. CANCELED: nobody has agreed.
- * INVALID, CONFLICT, NOT_FOUND, PERMISSION: `e` names what the administrator must change. IO: a file
- * or doveadm has failed. */
+ * INVALID, CONFLICT, NOT_FOUND, PERMISSION: `e` names what the administrator must change.
+ * IO: a file or doveadm has failed. */
 enum status configure_run(const struct feed_config *config, enum configure_mode mode,
                           struct error *e);
 

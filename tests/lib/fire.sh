@@ -42,7 +42,9 @@ fire_position() {
 
 fire_revive() {
     local from=$1 at=$2 file
-    for file in dovecot.conf passwd; do sed -i "s|$from/|$at/|g" "$at/$file" || return 1; done
+    for file in "$at"/{dovecot.conf,passwd} "$at"/conf.d/zz-mailquorum.conf*; do
+        [[ ! -e $file ]] || sed -i "s|$from/|$at/|g" "$file" || return 1
+    done
     rm -rf "$at/run" && mkdir "$at/run" && dovecot -c "$at/dovecot.conf" >"$at/start.log" 2>&1 || { cat "$at/start.log" >&2; return 1; }
 }
 

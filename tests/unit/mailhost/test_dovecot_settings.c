@@ -137,7 +137,8 @@ static void maildir_separates_by_dots_unless_told_otherwise(void)
 #define V24 "# 2.4.1 (x): y\n"
 #define KEPT_SPACE \
     "  namespace mailquorum {\n    location = maildir:/k\n    prefix = " KEPT_PREFIX "\n  }\n"
-#define KEPT_SERVER            "service doveadm {\n  executable = doveadm-server -o a=" KEPT_PREFIX "\n}\n"
+#define KEPT_SERVER "service doveadm {\n  executable = doveadm-server -o a=" KEPT_PREFIX "\n}\n"
+
 #define LAZY_2_4               "  mail_plugins {\n    lazy_expunge = yes\n  }\n"
 #define DOVEADM(plugins, more) "protocol doveadm {\n  mail_plugins = " plugins "\n" more "}\n"
 #define LISTENER(service, port) \
