@@ -9,9 +9,9 @@
  *            generation visible as a whole
  *
  * If the store does not lead the mailbox (apply_store.c), only its marks and its cursor change. If
- * it has lost the mailbox, its marks are removed, whether it leads or not. Only when the user's home
- * has deleted a mailbox, its messages are expunged, and the copies follow (`deleted_ms`). The record
- * of the mailbox goes with the last store.
+ * it has lost the mailbox, its marks are removed, whether it leads or not. Only when the user's
+ * home has deleted a mailbox, its messages are expunged, and the copies follow (`deleted_ms`). The
+ * record of the mailbox goes with the last store.
  *
  * Two stores may have different messages under one UID. That refuses no page: the store that leads
  * is right, and the answer tells the other one how many differ (apply_message.c).

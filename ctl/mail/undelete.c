@@ -1,7 +1,8 @@
 /* clusterctl undelete: orders the feeds to bring deleted mail back (mailhost/helper/undelete.h).
  *
  * The plan comes from the record, which remembers deletions for a month. The feeds go by the mail
- * that they have kept. A message was *moved* if it was deleted, and its GUID was added elsewhere. */
+ * that they have kept. A message was *moved* if it was deleted, and its GUID was added
+ * elsewhere. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

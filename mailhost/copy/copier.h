@@ -2,7 +2,8 @@
  * handle; one in each feed whose store has a partner. schedule.h decides, and this file acts:
  *
  *   a lane    takes the next user, and makes one run (sender.h). throttle.h has the limits for all
- *   a check   reads the record of one user. It also finds that an administrator has ordered a repair
+ *   a check   reads the record of one user. It also finds that an administrator has ordered a
+ *             repair
  *
  * A first copy leaves HIGHESTMODSEQ of the copy above that of the home. Once Dovecot has rotated
  * the log of the copy's mailbox, each run with a state would fail. So a check raises the home's.

@@ -1,6 +1,6 @@
-/* Takes all deletions out of a run, so that no run takes mail from the copy, whatever the home says.
- * The copy deletes later, by itself (prune.h). The gate (gate.h) shows the filter both directions of
- * the stream (dsync_stream.h). Pure.
+/* Takes all deletions out of a run, so that no run takes mail from the copy, whatever the home
+ * says. The copy deletes later, by itself (prune.h). The gate (gate.h) shows the filter both
+ * directions of the stream (dsync_stream.h). Pure.
  *
  *   deletion_filter_init -> deletion_filter_from_home, deletion_filter_from_copy ->
  *   deletion_filter_deinit, for each run
@@ -9,8 +9,8 @@
  * - Without a state the home lists all of its messages, and the copy would delete or renumber those
  *   that the list lacks. So the filter puts the copy's own messages into the gaps.
  * - The INBOX must be the one that the copy has.
- * - The filter writes the home's hello anew. It asks for `doveadm sync -1`, which deletes least, and
- *   for no other namespaces than those of this host's configuration.
+ * - The filter writes the home's hello anew. It asks for `doveadm sync -1`, which deletes least,
+ *   and for no other namespaces than those of this host's configuration.
  * - The copy sends no message, change or attribute.
  *
  * The home decides the names and the subscriptions of folders. dsync believes the later time, and
@@ -127,8 +127,8 @@ enum status deletion_filter_from_copy(struct deletion_filter *b, const uint8_t *
                                       struct buffer *out);
 
 /* BUSY comes from the home's direction, in runs without a state. Call this for each message that
- * the copy has in b->wanted, in the order of their UIDs, and then deletion_filter_filled(), which goes
- * on as deletion_filter_from_home() does. What the home sends meanwhile waits here, but better
+ * the copy has in b->wanted, in the order of their UIDs, and then deletion_filter_filled(), which
+ * goes on as deletion_filter_from_home() does. What the home sends meanwhile waits here, but better
  * pause it. deletion_filter_fill(): INVALID for a UID out of order, TOO_BIG, NO_MEMORY. */
 enum status deletion_filter_fill(struct deletion_filter *b, uint32_t uid, struct bytes guid);
 enum status deletion_filter_filled(struct deletion_filter *b, struct buffer *out);

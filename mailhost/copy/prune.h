@@ -12,8 +12,8 @@
  * fire then leaves a moved message in both folders, and never in none.
  *
  * A message may be copied, and then be deleted before the home has reported it. The record takes it
- * for mail that only the copy has. It goes if a run has named it as expunged, by UID and GUID. The same holds for a
- * folder that is younger than the home. */
+ * for mail that only the copy has. It goes if a run has named it as expunged, by UID and GUID. The
+ * same holds for a folder that is younger than the home. */
 #ifndef MQ_MAILHOST_COPY_PRUNE_H
 #define MQ_MAILHOST_COPY_PRUNE_H
 
@@ -23,7 +23,7 @@
 #include "mailhost/base/uid_set.h"
 
 #define PRUNE_MAILBOXES_MAX 1000u  /* at a time; the next request finds the others */
-#define PRUNE_SEEN_MAX      65536u /* expunges that runs have named; a new one may replace another */
+#define PRUNE_SEEN_MAX      65536u /* expunges that runs have named; new ones replace old ones */
 
 struct prune_bounds {    /* replicated times; zero: nothing is to be pruned */
     uint64_t deleted_ms; /* deletions that the record had by then go */

@@ -8,9 +8,9 @@
  * share a run. Each user has one run at a time, and rests after a long one for about SCHEDULE_REST
  * times as long as it took: a mailbox with 100,000 messages delays nobody.
  *
- * A run uses the state that the last one returned, and needs only a few round trips then. A run that
- * fails half way spoils the state, and the next one compares everything. A user who fails waits
- * longer each time, but new mail shortens that.
+ * A run uses the state that the last one returned, and needs only a few round trips then. A run
+ * that fails half way spoils the state, and the next one compares everything. A user who fails
+ * waits longer each time, but new mail shortens that.
  *
  * When the feed starts it does not know what the copy lacks. So each user gets one run. Such long
  * runs always have one lane, and never all, so new mail does not wait for a first copy. Important
@@ -25,8 +25,8 @@
  *   LOOKS    A visit begins, and finds that the user has lost nothing more. So the record has all
  *            that the user had gained before these deletions
  *   LOOKED   A second check notes the time of the record
- *   DUE      The next run asks the copy to follow (prune.h). The copy may have to wait. Then a later
- *            run asks again */
+ *   DUE      The next run asks the copy to follow (prune.h). The copy may have to wait. Then a
+ *            later run asks again */
 #ifndef MQ_MAILHOST_COPY_SCHEDULE_H
 #define MQ_MAILHOST_COPY_SCHEDULE_H
 
@@ -155,7 +155,8 @@ void schedule_apart(struct schedule *s, struct copy_user *u);
 /* state: what the run has returned; taken if it is of use. */
 struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, const struct run *r,
                                     struct buffer *state, uint64_t now_ms);
-/* A home may have kept mail from its time as a copy. That comes back first, and needs no partner. */
+/* A home may have kept mail from its time as a copy. That comes back first, and needs no
+ * partner. */
 struct schedule_step schedule_undeleted(struct schedule *s, struct copy_user *u,
                                         uint64_t ordered_ms, bool done, uint64_t now_ms);
 void schedule_take_page(struct copy_facts *f, const Mq__QueryResult *page);

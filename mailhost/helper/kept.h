@@ -7,8 +7,8 @@
  *       mail/.GUID/                        the messages that this mailbox has lost
  *
  * A deletion is a move into this namespace. So it fails where the namespace does not work, and
- * destroys nothing. Dovecot's plugin lazy_expunge is a second net: it catches whatever else an order
- * of the feed or a stream of the other store expunges. Its folders there have other names.
+ * destroys nothing. Dovecot's plugin lazy_expunge is a second net: it catches whatever else an
+ * order of the feed or a stream of the other store expunges. Its folders there have other names.
  *
  * Only kept_expire() destroys kept mail. It goes by root's configuration and by the ctime of each
  * file, which nobody can set back. No order of the feed has a say in that. */

@@ -2,8 +2,8 @@
  * run ends in the same way. What passes to the copy is a stream that the parser understands, and
  * has no deletion.
  *
- *   input: u8 flags (1: deletions pass), u8 size of the pieces, then bytes of the home; ff: the other side
- *   goes on. Both sides have greeted before. */
+ *   input: u8 flags (1: deletions pass), u8 size of the pieces, then bytes of the home; ff: the
+ *   other side goes on. Both sides have greeted before. */
 #include "mailhost/copy/deletion_filter.h"
 
 #include <string.h>

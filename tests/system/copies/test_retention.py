@@ -125,7 +125,8 @@ def test_only_the_end_of_the_retention_destroys_mail(sites, beijing, shanghai, c
 
 
 @pytest.mark.seconds(25)
-def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, cluster, ledger, lab):
+def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, cluster, ledger,
+                                                     lab):
     anna, home = ledger.client(ANNA), beijing.dovecot
     sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
     anna.gets_mail_by_lmtp(at=beijing, count=5)
