@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/clock.h"
 #include "base/cluster_settings.h"
 #include "base/log_line.h"
@@ -57,7 +58,9 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     } else if (v->reported) {
         copier_reported(&f->copier, &u->copy, v->gained ? COPY_CHANGED : COPY_FLAGS, v->digest);
     }
-    copier_looked(&f->copier, &u->copy, u->clean_ms, v->shrunk);
+    if (v->end == VISIT_OK || v->reported) { /* any other visit is repeated in its own time */
+        copier_looked(&f->copier, &u->copy, u->clean_ms, v->shrunk);
+    }
 }
 
 static void visit_quickly(struct feed *f, struct feed_user *u)
@@ -135,8 +138,8 @@ static void look(struct copier *c, struct copy_user *copy)
     struct feed *f = c->arg;
     struct feed_user *u = container_of(copy, struct feed_user, copy);
     if (copy->repair.kind == REPAIR_NONE) {
-        u->copier_looks = true;
-        visit_quickly(f, u);
+        u->copier_looks = u->expects_mail = true;
+        feed_enqueue(f, u, backoff_ms(FEED_QUICK_MS, u->left_over_n, FEED_AGAIN_MAX_MS));
     } else if (copy->verify_ms == 0) { /* mail has come home */
         feed_take_hint(f, u->name, HINT_TOUCH);
     } else {

@@ -98,7 +98,8 @@ bool query_copies_to(struct query *q, uint32_t home, const char *store)
 
 void query_know_user(struct query *q, const struct owner_row *owner)
 {
-    q->reader_copies = q->reader != NULL && query_copies_to(q, owner->home.store, q->reader);
+    q->reader_copies = (q->reader_store != 0 && q->reader_store == owner->home.store) ||
+                       (q->reader != NULL && query_copies_to(q, owner->home.store, q->reader));
 }
 
 static bool has_mailbox(const struct mailbox_row *m, uint32_t store)
@@ -111,9 +112,9 @@ static bool has_mailbox(const struct mailbox_row *m, uint32_t store)
     return false;
 }
 
-/* A reader sees the mailboxes that its own store has reported, and all of a user who is copied
- * there. A lease opens nothing, because any host may take one for any user. Whoever has no copy of
- * a mailbox does not know its GUID, and so can't report it. */
+/* A reader sees the mailboxes that its own store has reported, and all of a user who is at home
+ * or copied there. A lease opens nothing, because any host may take one for any user. Whoever has
+ * no copy of a mailbox does not know its GUID, and so can't report it. */
 static bool is_visible(const struct query *q, const struct mailbox_row *m)
 {
     return q->reader == NULL || q->reader_copies || has_mailbox(m, q->reader_store);

@@ -380,7 +380,8 @@ static void follow_plan(struct gate_session *s)
                               .source = s->scan.mailbox.source,
                               .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
                               .copy_uidnext = s->scan.copy_uidnext,
-                              .deleted_too = restores});
+                              .deleted_too = restores,
+                              .deleted_ms = s->repair.undelete.since_ms});
             break;
         case REPAIR_LEND_KEPT:
             lend_kept(s);

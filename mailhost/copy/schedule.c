@@ -322,6 +322,7 @@ struct schedule_step schedule_undeleted(struct schedule *s, struct copy_user *u,
                                         uint64_t ordered_ms, bool done, uint64_t now_ms)
 {
     if (!done) {
+        u->undelete_ms = now_ms + SCHEDULE_SETTLE_MS;
         return (struct schedule_step){.problem = PROBLEM_BEGINS, .cause = MAIL_END_FAILED};
     }
     u->undeleted_ms = ordered_ms;
@@ -494,18 +495,21 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
         schedule_forget_state(s, u);
         wake(s, u, now_ms);
     }
-    struct schedule_step step = {.look = follow_deletions(s, u, f, now_ms),
-                                 .undelete = undeletes_here(u)};
+    bool undeletes = undeletes_here(u);
+    struct schedule_step step = {
+        .look = follow_deletions(s, u, f, now_ms),
+        .undelete = undeletes && u->state != COPY_RUNS && /* it uses the same work folder */
+                    now_ms >= u->undelete_ms};
     bool lacks = u->repair.kind == REPAIR_NONE && fill_copy(s, u, f, now_ms);
-    if (f->held || step.undelete || f->lacks || f->strays ||
+    if (f->held || undeletes || f->lacks || f->strays ||
         now_ms < u->copied_ms + SCHEDULE_SETTLE_MS) {
         uint64_t settled_ms = u->copied_ms + SCHEDULE_SETTLE_MS;
         schedule_check_at(s, u,
-                          f->held || step.undelete ? now_ms + SCHEDULE_HELD_MS
-                          : settled_ms > now_ms    ? settled_ms
-                                                   : now_ms + SCHEDULE_SETTLE_MS);
+                          f->held || undeletes  ? now_ms + SCHEDULE_HELD_MS
+                          : settled_ms > now_ms ? settled_ms
+                                                : now_ms + SCHEDULE_SETTLE_MS);
     }
-    if (u->failures < SCHEDULE_PROBLEM_FAILURES && !u->not_kept && !step.undelete) {
+    if (u->failures < SCHEDULE_PROBLEM_FAILURES && !u->not_kept && !undeletes) {
         bool diverged = f->diverged && !f->held;
         step.problem = lacks || diverged ? PROBLEM_BEGINS : PROBLEM_ENDS;
         step.cause = diverged ? MAIL_END_DIVERGED : MAIL_END_DONE;

@@ -100,6 +100,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     /* Repairs: */
     struct repair_progress repair;
     uint64_t undeleted_ms; /* ordered_ms of the last undelete whose part in this store is done */
+    uint64_t undelete_ms;  /* after a failure of that part: when it is tried again */
     uint64_t verify_ms;    /* its last step waits for a visit from this time on; 0: it does not */
 };
 

@@ -60,12 +60,13 @@ static void both_ended(struct sender *r)
         }
     } else if (d->end == DSYNC_OK && run->way == MAIL_STRANDED) {
         enter(r, SENDER_KEEPS);
-        stranded_find(&r->stranded, &(struct stranded_question){
-                                        .user = run->user,
-                                        .home = r->config->store,
-                                        .mailbox = run->mailbox.guid,
-                                        .below_uid = UINT32_MAX,
-                                        .deleted_too = run->repair.kind == REPAIR_RESTORE});
+        stranded_find(&r->stranded,
+                      &(struct stranded_question){.user = run->user,
+                                                  .home = r->config->store,
+                                                  .mailbox = run->mailbox.guid,
+                                                  .below_uid = UINT32_MAX,
+                                                  .deleted_too = run->repair.kind == REPAIR_RESTORE,
+                                                  .deleted_ms = run->repair.undelete.since_ms});
     } else {
         over(r, d->end == DSYNC_OK ? NULL : d->why);
     }

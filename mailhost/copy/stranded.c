@@ -39,7 +39,9 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     enum status status = OK;
     for (size_t i = 0; i < result->n_messages && status == OK; i++) {
         const Mq__MessageRow *m = result->messages[i];
-        bool home = has_store(m, s->q.home) && !(m->expunged && s->q.deleted_too);
+        bool wanted = m->expunged && s->q.deleted_too &&
+                      (uint64_t)m->message->internal_date >= s->q.deleted_ms;
+        bool home = has_store(m, s->q.home) && !wanted;
         s->gap = s->gap || (home && !m->expunged && m->message->uid < s->q.copy_uidnext &&
                             !has_store(m, s->config->store));
         ProtobufCBinaryData guid = m->message->guid;

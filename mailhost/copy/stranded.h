@@ -39,6 +39,7 @@ struct stranded_question {
     uint32_t below_uid;      /* later messages are left out */
     uint32_t copy_uidnext;   /* as the record has it; for `gap` */
     bool deleted_too;        /* also messages that the home has deleted */
+    uint64_t deleted_ms;     /* but only those that it has deleted since this time */
 };
 
 struct stranded {

@@ -93,21 +93,20 @@ static void add_metrics(struct sentence *s)
 /* The target is the namespace itself. Only then the quota leaves it out. */
 static void add_retention_2_3(struct sentence *s, const char *directory)
 {
-    sentence_add(
-        s,
-        KEPT_COMMENT
-        "protocol doveadm {\n"
-        "  mail_plugins = $mail_plugins lazy_expunge\n" KEPT_NAMESPACE
-        "    location = maildir:%s/%%u/mail\n"
-        "    disabled = yes\n"
-        "  }\n}\n" SERVER_COMMENT
-        "service doveadm {\n"
-        "  executable = doveadm-server -o namespace/mailquorum/disabled=no \\\n"
-        "    -o plugin/lazy_expunge=" KEPT_PREFIX
-        " \\\n"
-        "    -o plugin/lazy_expunge_only_last_instance=yes -o plugin/quota_rule=*:bytes=0\n"
-        "  service_count = 1000\n}\n",
-        directory);
+    sentence_add(s,
+                 KEPT_COMMENT
+                 "protocol doveadm {\n"
+                 "  mail_plugins = $mail_plugins lazy_expunge\n" KEPT_NAMESPACE
+                 "    location = maildir:%s/%%u/mail\n"
+                 "    disabled = yes\n"
+                 "  }\n}\n" SERVER_COMMENT
+                 "service doveadm {\n"
+                 "  executable = doveadm-server -o namespace/mailquorum/disabled=no \\\n"
+                 "    -o plugin/lazy_expunge=" KEPT_PREFIX
+                 " \\\n"
+                 "    -o plugin/lazy_expunge_only_last_instance=no -o plugin/quota_rule=*:bytes=0\n"
+                 "  service_count = 1000\n}\n",
+                 directory);
 }
 
 /* A namespace inherits each path that it does not set. */
@@ -134,7 +133,7 @@ static void add_retention_2_4(struct sentence *s, const char *directory)
                  "service doveadm {\n"
                  "  executable = doveadm-server -o lazy_expunge_mailbox=" KEPT_PREFIX
                  "all \\\n"
-                 "    -o lazy_expunge_only_last_instance=yes -o quota_enforce=no\n"
+                 "    -o lazy_expunge_only_last_instance=no -o quota_enforce=no\n"
                  "  restart_request_count = 1000\n}\n",
                  directory);
 }

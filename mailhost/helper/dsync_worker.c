@@ -233,6 +233,9 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
         o->task >= DSYNC_LEND) {
         (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
     }
+    if (o->task == DSYNC_COPY && o->tidy >= TIDY_REJOIN && !doveadm_server_keeps(s)) {
+        return false; /* the end of a repair deletes */
+    }
     if (o->tidy >= TIDY_PROBE) {
         work_folder_remove(s, o, WORK_PROBE);
     }

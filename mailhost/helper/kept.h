@@ -11,7 +11,8 @@
  * order of the feed or a stream of the other store expunges. Its folders there have other names.
  *
  * Only kept_expire() destroys kept mail. It goes by root's configuration and by the ctime of each
- * file, which nobody can set back. No order of the feed has a say in that. */
+ * file, which nobody can set back. No order of the feed has a say in that. But the feed of this
+ * host writes the stream of a run, so it must be trusted not to name the namespace there. */
 #ifndef MQ_MAILHOST_HELPER_KEPT_H
 #define MQ_MAILHOST_HELPER_KEPT_H
 

@@ -51,6 +51,11 @@ static bool append(struct doveadm_server *s, struct buffer *list, const void *it
                                "the user has too much mail for the helper's memory");
 }
 
+static bool is_kept(const struct folder *f)
+{
+    return strncmp(f->name.text, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0;
+}
+
 /* ---- lists ---- */
 
 /* A file that is listed as a folder makes the command fail, but it still prints all others. */
@@ -60,6 +65,9 @@ static bool list_folders(struct doveadm_server *s, const char *prefix, struct li
     const char *name, *messages, *guid;
     snprintf(pattern, sizeof(pattern), "%s*", prefix);
     bool answered = RUN(s, "mailbox status", "--", "messages guid", pattern);
+    if (!answered && strcmp(prefix, KEPT_PREFIX) == 0) {
+        return false;
+    }
     while ((name = doveadm_server_value(s)) != NULL &&
            (messages = doveadm_server_value(s)) != NULL &&
            (guid = doveadm_server_value(s)) != NULL) {
@@ -78,7 +86,8 @@ static bool list_folders(struct doveadm_server *s, const char *prefix, struct li
 static bool list_messages(struct doveadm_server *s, const struct folder *f, struct buffer *out)
 {
     char page[48], own_guid[UUID_TEXT_SIZE];
-    bool by_guid = strpbrk(f->name.text, "*%") != NULL; /* Dovecot takes a name for a pattern */
+    bool by_guid =
+        !is_kept(f) && strpbrk(f->name.text, "*%") != NULL; /* Dovecot takes a name for a pattern */
     uuid_format(&f->guid, own_guid);
     const char *uid, *guid, *saved;
     for (uint64_t n = (f->messages + PAGE - 1) / PAGE; n > 0; n--) {
@@ -169,26 +178,43 @@ static void name_origin(struct doveadm_server *s, const struct folder *f, struct
     }
 }
 
-static bool list_kept(struct doveadm_server *s, const struct undelete *order, struct lists *l)
+/* The administrator may name a folder as it is called now, or as it was called then. */
+static bool is_covered(struct doveadm_server *s, const struct dsync_order *o,
+                       const struct folder *f)
 {
     struct dsync_mailbox origin;
+    struct folder_name now;
+    name_origin(s, f, &origin);
+    if (undelete_covers(&o->undelete, origin.name)) {
+        return true;
+    }
+    bool found = f->noted && work_folder_find(s, &f->guid, &now) && now.text[0] != '\0';
+    if (found) {
+        mailbox_name_swap_separator(now.text, o->names.separator);
+    }
+    return found && undelete_covers(&o->undelete, now.text);
+}
+
+/* Dovecot has also kept the work folders of repairs, and all that was moved through them. At a home
+ * that is all that has no noted mailbox, so it is left out there. */
+static bool list_kept(struct doveadm_server *s, const struct dsync_order *o, struct lists *l)
+{
     if (!kept_exists(s)) {
         return true;
     }
-    if (!list_folders(s, KEPT_PREFIX, l)) {
+    if (!doveadm_server_keeps(s) || !list_folders(s, KEPT_PREFIX, l)) {
         return false;
     }
     EACH(struct folder, f, l->folders)
     {
-        bool kept = strncmp(f->name.text, KEPT_PREFIX, strlen(KEPT_PREFIX)) == 0;
-        f->noted = kept && uuid_parse(f->name.text + strlen(KEPT_PREFIX), &f->guid);
+        f->noted = is_kept(f) && uuid_parse(f->name.text + strlen(KEPT_PREFIX), &f->guid);
         f->guid = f->noted ? f->guid : hash_of(f->name.text);
-        name_origin(s, f, &origin);
-        if (kept && undelete_covers(order, origin.name) && !list_messages(s, f, &l->messages)) {
+        bool counts = f->noted || (is_kept(f) && o->task != DSYNC_UNDELETE_HERE);
+        if (counts && is_covered(s, o, f) && !list_messages(s, f, &l->messages)) {
             return false;
         }
     }
-    select_once(&l->messages, order, is_recent);
+    select_once(&l->messages, &o->undelete, is_recent);
     return true;
 }
 
@@ -233,7 +259,7 @@ static bool free_lists(struct lists *l, bool result)
 bool undelete_lend(struct doveadm_server *s, const struct dsync_order *o, struct dsync_mailbox *at)
 {
     struct lists l = {0};
-    return free_lists(&l, list_kept(s, &o->undelete, &l) && lend_next(s, o, &l, at));
+    return free_lists(&l, list_kept(s, o, &l) && lend_next(s, o, &l, at));
 }
 
 /* ---- at home ---- */
@@ -246,10 +272,12 @@ static bool is_lacking(const struct message *m, const void *known)
 }
 
 /* target: empty if the user has no such folder. */
-static bool find_lacking(struct doveadm_server *s, const struct dsync_order *o, const char *target,
+static bool find_lacking(struct doveadm_server *s, const struct dsync_order *o,
+                         const struct dsync_mailbox *folder, const char *target,
                          struct lists *known, struct buffer *out_lacking)
 {
     struct folder_name work = work_folder_name(o, WORK_REJOIN);
+    bool moved = o->undelete.moved && strcmp(folder->name, UNDELETE_UNKNOWN_NAME) != 0;
     struct setting_list more; /* not all namespaces: a virtual folder would show the lent mail */
     feed_config_namespaces(s->config, s->user, &more);
     if (!list_folders(s, strncmp(o->names.prefix, "INBOX", 5) == 0 ? "INBOX" : o->names.prefix,
@@ -264,11 +292,15 @@ static bool find_lacking(struct doveadm_server *s, const struct dsync_order *o, 
     EACH(struct folder, f, known->folders)
     {
         bool lent = strcmp(f->name.text, work.text) == 0;
-        bool counts = o->undelete.moved ? strcmp(f->name.text, target) == 0
-                                        : strstr(f->name.text, WORK_FOLDER) == NULL;
+        bool counts =
+            moved ? strcmp(f->name.text, target) == 0 : strstr(f->name.text, WORK_FOLDER) == NULL;
         if ((lent || counts) && !list_messages(s, f, lent ? out_lacking : &known->messages)) {
             return false;
         }
+    }
+    if (out_lacking->size / sizeof(struct message) < folder->messages) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "not all kept messages of %s have come",
+                                   folder->name);
     }
     sort(&known->messages, compare_ids);
     select_once(out_lacking, &known->messages, is_lacking);
@@ -291,7 +323,7 @@ bool undelete_keep(struct doveadm_server *s, const struct dsync_order *o,
                  folder->name);
         mailbox_name_swap_separator(target.text, o->names.separator);
     }
-    bool done = find_lacking(s, o, target.text, &known, &lacking), exists = false;
+    bool done = find_lacking(s, o, folder, target.text, &known, &lacking), exists = false;
     memset(&uids, 0, sizeof(uids));
     EACH(struct message, m, lacking)
     {
@@ -317,7 +349,7 @@ bool undelete_here(struct doveadm_server *s, const struct dsync_order *o)
 {
     struct lists l = {0};
     struct dsync_mailbox at = {0};
-    bool done = list_kept(s, &o->undelete, &l);
+    bool done = list_kept(s, o, &l);
     do {
         done = done && lend_next(s, o, &l, &at) && (at.messages == 0 || undelete_keep(s, o, &at));
     } while (done && at.messages > 0);

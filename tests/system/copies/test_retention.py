@@ -24,6 +24,11 @@ def mail_of(site):
                   for row in site.dovecot.fetch(ANNA, "mailbox guid date.received flags"))
 
 
+def kept_at(site):
+    """Dovecot 2.3 may keep a message twice."""
+    return len({file.read_bytes() for file in site.dovecot.kept_files(ANNA)})
+
+
 def undelete(cluster, words):
     cluster.change(f"undelete {words}", confirm=words.split()[0])
 
@@ -109,14 +114,14 @@ def test_only_the_end_of_the_retention_destroys_mail(sites, beijing, shanghai, c
     kept.rename(copy.dir / "kept")
     sites.wait_until_equal(ANNA)
     eventually(lambda: "MQ-COPY-USER" not in cluster.findings())
-    assert len(copy.kept_files(ANNA)) == 2
+    assert kept_at(shanghai) == 2
 
     # The helper looks for old mail when it starts.
     shanghai.feed.crash()
     shanghai.feed.start()
     anna.deletes(letters[2:3], at=beijing)
     sites.wait_until_equal(ANNA)
-    assert len(copy.kept_files(ANNA)) == 3
+    assert kept_at(shanghai) == 3
     shanghai.feed.crash()
     shanghai.feed.settings["copy.retention"] = "2s"
     shanghai.feed.start()
@@ -164,4 +169,4 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
     for node in cluster.nodes.values():
         node.thaw()
     sites.wait_until_equal(ANNA)
-    assert len(shanghai.dovecot.kept_files(ANNA)) == 2
+    assert kept_at(shanghai) == 2

@@ -40,8 +40,8 @@ def test_a_first_copy_is_whole_and_delays_nobody(sites, beijing, shanghai, clust
     hosts = (beijing.feed, beijing.dovecot, shanghai.feed, shanghai.dovecot)
 
     def left():
-        counts = [store["messages_left"] for store in cluster.ask("copy status")["stores"]]
-        return None if None in counts else sum(counts)
+        return {store["store"]: store["messages_left"]
+                for store in cluster.ask("copy status")["stores"]}.get("beijing")
 
     def wait_until_left(count):
         eventually(left, equals=count, seconds=1500 if full else 120)

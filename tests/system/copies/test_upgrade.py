@@ -124,7 +124,7 @@ class Host(Process):
             config.write("[feed]\nuser = daemon\n[postfix]\nenabled = no\n"
                          "[dovecot]\nsweep_interval = 2s\n"
                          f"hints = {ADDRESSES[self.name]}:7412\n"
-                         "[feed]\nstate_directory = /var/lib/mailfeed\n"
+                         "[feed]\nstate_directory = /srv/mailfeed\n"
                          f"[copy]\nlisten = {ADDRESSES[self.name]}:7411\n"
                          "kept_directory = /srv/kept\n")
         self.ssh("systemctl start mailfeed")

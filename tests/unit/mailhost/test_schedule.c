@@ -307,8 +307,11 @@ static void the_home_undeletes_its_own_kept_mail_before_it_asks_the_copy(void)
     begin();
     CHECK(check(anna, ordered).undelete);
     CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_NONE);
+    CHECK(!check(anna, ordered).undelete);
     end_run(anna, MAIL_END_DONE, true);
     CHECK_EQ(schedule_undeleted(&s, anna, 5, false, now_ms).problem, PROBLEM_BEGINS);
+    CHECK(!check(anna, ordered).undelete);
+    pass(SCHEDULE_SETTLE_MS);
     CHECK(check(anna, ordered).undelete);
     schedule_undeleted(&s, anna, 5, true, now_ms);
     CHECK(!check(anna, ordered).undelete);
