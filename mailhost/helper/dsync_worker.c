@@ -190,6 +190,7 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
     if (probe.text[0] != '\0') {
         return doveadm_server_fail(s, DSYNC_SAME_STORAGE, "both hosts see the same folders");
     }
+    (void)kept_prepare(s, NULL); /* dsync moves a message that has the UID of another one */
     snprintf(user, sizeof(user), "-u%s", o->user);
     if (!doveadm_server_send(s, WORDS("dsync-server", user, "-T", w->silence)) ||
         !doveadm_server_expect(s, DSYNC_GREETING)) {
