@@ -1,6 +1,7 @@
 /* How the helper's children end: real processes, the shell as doveadm. */
 #include "mailhost/helper/helper.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -99,7 +100,8 @@ static pid_t stat_of(int64_t pid, bool parent)
     if (f == NULL) {
         return 0;
     }
-    CHECK(fscanf(f, "%*d (%*[^)]) %c %d %d", &state, &numbers[0], &numbers[1]) == 3);
+    int n = fscanf(f, "%*d (%*[^)]) %c %d %d", &state, &numbers[0], &numbers[1]);
+    CHECK(n == 3 || (n == EOF && errno == ESRCH)); /* it may end while the file is open */
     fclose(f);
     return state == 'Z' ? 0 : numbers[parent ? 0 : 1];
 }
