@@ -1,6 +1,7 @@
 /* The steps of the header, from the bottom of this file upwards. */
 #include "mailhost/configure.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -16,6 +17,7 @@
 #include "mailhost/dovecot/dovecot_settings.h"
 #include "mailhost/dovecot/own_file.h"
 #include "mailhost/helper/doveadm_server.h"
+#include "mailhost/helper/kept.h"
 
 #define USERS_TRIED_MAX 50u /* a list may begin with accounts that have no mail */
 #define TRIES_MAX       300u
@@ -214,6 +216,36 @@ static bool is_below(const char *path, const char *top)
     return strncmp(path, top, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
+static bool is_content(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.' && strcmp(entry->d_name, "lost+found") != 0;
+}
+
+/* The helper removes old files from a directory with the mark, so only an empty one gets it. */
+static enum status mark_kept_directory(const char *path, struct error *e)
+{
+    char mark[PATH_MAX];
+    bool empty = true;
+    text_format(mark, sizeof(mark), "%s/" KEPT_MARK, path);
+    if (access(mark, F_OK) == 0) {
+        return OK;
+    }
+    DIR *d = opendir(path);
+    for (const struct dirent *entry; d != NULL && empty && (entry = readdir(d)) != NULL;) {
+        empty = !is_content(entry);
+    }
+    if (d == NULL || closedir(d) != 0 || !empty) {
+        return error_set(e, STATUS_CONFLICT,
+                         "[copy] kept_directory: %s has other files, which the end of the "
+                         "retention could remove. What to do: name a new directory",
+                         path);
+    }
+    int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+    return fd >= 0 && close(fd) == 0
+               ? OK
+               : error_set(e, STATUS_IO, "cannot write %s: %s", mark, strerror(errno));
+}
+
 /* A directory that exists may be another one's, so its owner and mode stay. */
 static enum status make_kept_directory(const char *path, struct error *e)
 {
@@ -238,7 +270,7 @@ static enum status make_kept_directory(const char *path, struct error *e)
                 confined[i]);
         }
     }
-    return OK;
+    return mark_kept_directory(path, e);
 }
 
 /* ---- before ---- */

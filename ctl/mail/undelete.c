@@ -75,6 +75,14 @@ static enum status add_home(void *arg, const Mq__Home *h, const Mq__LayoutShard 
 
 /* ---- what has happened to one user ---- */
 
+/* A new order takes the place of the one that the feeds are still working on. */
+static bool would_cancel(const struct undelete *order, const Mq__Home *h)
+{
+    struct undelete open = undelete_decode(h->repair == REPAIR_RESTORE ? h->undelete : NULL);
+    return open.since_ms != 0 && (order->since_ms > open.since_ms || order->moved < open.moved ||
+                                  (order->folder != 0 && order->folder != open.folder));
+}
+
 static enum status read_folders(struct job *j, struct user *u)
 {
     Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
@@ -87,6 +95,14 @@ static enum status read_folders(struct job *j, struct user *u)
             p.status = ctl_refuse(j->c, STATUS_CONFLICT,
                                   "the user has no home, or is getting another one. clusterctl "
                                   "home show says which");
+            break;
+        }
+        if (would_cancel(&j->order, h)) {
+            p.status =
+                ctl_refuse(j->c, STATUS_CONFLICT,
+                           "an earlier undelete is not finished, and this one asks for less. "
+                           "Wait until clusterctl copy status no longer shows it, or ask for "
+                           "all folders, from an earlier time");
             break;
         }
         snprintf(u->home, sizeof(u->home), "%s", h->store);

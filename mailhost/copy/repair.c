@@ -143,9 +143,9 @@ static bool copy_is_older(const struct repair_scan *s)
 enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
 {
     bool restores = p->kind == REPAIR_RESTORE, found = !uuid_zero(&s->mailbox.guid);
-    if (!restores && (s->held || copy_is_older(s))) {
-        *p =
-            (struct repair_progress){.kind = REPAIR_NONE}; /* an administrator decides that first */
+    bool undeletes = restores && p->undelete.since_ms != 0; /* may be ordered for a whole store */
+    if ((!restores && s->held) || ((!restores || undeletes) && copy_is_older(s))) {
+        *p = (struct repair_progress){.kind = REPAIR_NONE}; /* an administrator decides first */
     }
     if (p->kind == REPAIR_NONE || (p->step == REPAIR_TIDY && !restores)) {
         return REPAIR_RUN;
@@ -162,7 +162,7 @@ enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
         adopt_stray_inbox(s, p);
         return REPAIR_COMPARE;
     }
-    bool undeletes = p->step == REPAIR_MESSAGES && p->undelete.since_ms != 0;
+    undeletes = undeletes && p->step == REPAIR_MESSAGES;
     p->step = undeletes ? REPAIR_KEPT : REPAIR_TIDY;
     p->after = (struct uuid){0};
     p->after_uid = 0;

@@ -24,22 +24,28 @@ static bool failed(struct doveadm_server *s, const char *what)
 
 /* ---- keeping ---- */
 
-static int open_user(const struct doveadm_server *s)
+static int open_top(const struct doveadm_server *s)
 {
-    errno = EINVAL;
-    bool plain = strchr(s->user, '/') == NULL && s->user[0] != '.';
-    int top = plain ? open(s->config->kept_directory, DIRECTORY & ~O_NOFOLLOW) : -1;
-    if (top < 0) {
+    int top = open(s->config->kept_directory, DIRECTORY & ~O_NOFOLLOW);
+    if (top >= 0 && faccessat(top, KEPT_MARK, F_OK, 0) != 0) {
+        close(top);
         return -1;
     }
-    bool made = mkdirat(top, s->user, 0711) == 0;
-    int fd = made || errno == EEXIST ? openat(top, s->user, DIRECTORY) : -1, why = errno;
-    if (made) {
-        fsync(top);
+    return top;
+}
+
+static int open_user(int top, const char *name)
+{
+    if (strchr(name, '/') != NULL || name[0] == '.') {
+        errno = EINVAL;
+        return -1;
     }
-    close(top);
-    errno = why;
-    return fd;
+    if (mkdirat(top, name, 0711) == 0) {
+        fsync(top);
+    } else if (errno != EEXIST) {
+        return -1;
+    }
+    return openat(top, name, DIRECTORY);
 }
 
 /* The Maildir gets its name last, so a crash leaves none that has the wrong owner. */
@@ -61,24 +67,21 @@ static bool make_maildir(struct doveadm_server *s, int user)
 
 bool kept_prepare(struct doveadm_server *s, int *out_directory)
 {
-    int user = open_user(s);
-    if (user < 0) {
-        return failed(s, "make the directory of the user");
+    int top = open_top(s);
+    if (top < 0) {
+        return doveadm_server_fail(s, DSYNC_FAILED,
+                                   "%s is not prepared: mount its disk, or run mailfeed configure",
+                                   s->config->kept_directory);
     }
-    bool made = make_maildir(s, user);
+    int user = open_user(top, s->user);
+    bool made = user >= 0 ? make_maildir(s, user) : failed(s, "make the directory of the user");
+    close(top);
     if (made && out_directory != NULL) {
         *out_directory = user;
     } else {
         close(user);
     }
     return made;
-}
-
-bool kept_exists(const struct doveadm_server *s)
-{
-    char path[PATH_MAX];
-    snprintf(path, sizeof(path), "%s/%s/" MAIL, s->config->kept_directory, s->user);
-    return access(path, F_OK) == 0 || errno != ENOENT;
 }
 
 bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
@@ -216,8 +219,9 @@ static uint64_t expire_folder(int user, int mail, const char *name, time_t befor
 static uint64_t expire_user(int top, const char *name, time_t before)
 {
     uint64_t removed = 0;
+    struct stat st;
     int user = openat(top, name, DIRECTORY);
-    DIR *mail = open_directory(user, MAIL);
+    DIR *mail = fstat(user, &st) == 0 && st.st_uid == geteuid() ? open_directory(user, MAIL) : NULL;
     for (const char *folder; (folder = next_name(mail)) != NULL;) {
         removed += folder[0] == '.' ? expire_folder(user, dirfd(mail), folder, before) : 0;
     }
@@ -231,7 +235,7 @@ static uint64_t expire_user(int top, const char *name, time_t before)
 void kept_expire(struct doveadm_server *s)
 {
     uint64_t now_ms = clock_wall_ms(&clock_system), retention_ms = s->config->retention_ms;
-    DIR *top = now_ms > retention_ms ? opendir(s->config->kept_directory) : NULL;
+    DIR *top = now_ms > retention_ms ? fdopendir(open_top(s)) : NULL;
     while ((s->user = next_name(top)) != NULL) {
         (void)doveadm_server_wait(s, -1, -1, 0); /* ends this process if the feed has ended */
         if (expire_user(dirfd(top), s->user, (time_t)((now_ms - retention_ms) / 1000)) > 0 &&

@@ -1,6 +1,7 @@
 /* The kept mail of this host: what its copies have deleted in the last days. It runs in processes
  * of the helper, and blocks.
  *
+ *   [copy] kept_directory/KEPT_MARK        says that the directory is ours, and is mounted
  *   [copy] kept_directory/USER/            belongs to root
  *       GUID                               the name that the mailbox with this GUID had
  *       mail/                              a Maildir of the user: Dovecot's namespace KEPT_PREFIX
@@ -19,13 +20,13 @@
 #include "mailhost/helper/doveadm_server.h"
 
 #define KEPT_PASSES 8u /* of kept_expire() in one retention */
+/* An empty file. Without it nothing is kept in the directory, and nothing is removed from it. */
+#define KEPT_MARK ".mailquorum"
 
 /* Makes the directories of s->user. out_directory: the first of them, open; may be NULL. */
 bool kept_prepare(struct doveadm_server *s, int *out_directory);
 /* DSYNC_PRUNE and DSYNC_PRUNE_FOLDER. The name of o->mailbox is as the record has it. */
 bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
-/* Was anything of s->user ever kept here? */
-bool kept_exists(const struct doveadm_server *s);
 /* The name that this mailbox of s->user had when it last lost a message. false: it is not known. */
 bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
                char out[DSYNC_MAILBOX_MAX + 1]);

@@ -199,10 +199,7 @@ static bool is_covered(struct doveadm_server *s, const struct dsync_order *o,
  * that is all that has no noted mailbox, so it is left out there. */
 static bool list_kept(struct doveadm_server *s, const struct dsync_order *o, struct lists *l)
 {
-    if (!kept_exists(s)) {
-        return true;
-    }
-    if (!doveadm_server_keeps(s) || !list_folders(s, KEPT_PREFIX, l)) {
+    if (!kept_prepare(s, NULL) || !doveadm_server_keeps(s) || !list_folders(s, KEPT_PREFIX, l)) {
         return false;
     }
     EACH(struct folder, f, l->folders)

@@ -58,6 +58,10 @@ def test_deleted_mail_is_kept_until_the_file_is_removed(beijing, dovecot):
     assert "add --yes" in beijing.feed.configure(code=1)
     assert files(dovecot) == before and not dovecot.kept.exists()
 
+    (dovecot.kept / "homes").mkdir(parents=True)
+    assert "has other files" in beijing.feed.configure("--yes", code=1)
+    (dovecot.kept / "homes").rmdir()
+
     assert "The file works" in beijing.feed.configure("--yes")
     assert files(dovecot).items() > before.items()
     assert "reloaded" not in beijing.feed.configure()

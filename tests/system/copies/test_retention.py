@@ -62,7 +62,10 @@ def test_deleted_mail_comes_back_once_with_folder_flags_and_date(sites, beijing,
     plan = cluster.ask(f"undelete {ANNA} --since {since} --plan")
     assert plan["messages"] == 7
     assert [row["moved_here"] for row in plan["folders"] if row["folder"] == "Filed"] == [2]
+    beijing.feed.crash()
     undelete(cluster, f"{ANNA} --since {since}")
+    assert "not finished" in cluster.screen(f"undelete {ANNA} --since {since} --folder X --plan")
+    beijing.feed.start()
     repairs.crash_feed_at_work(beijing, ANNA, "rejoin", 0.1)
     repairs.assert_a_clean_end(sites, ANNA)
     unfiled = [message for message in before if ("Filed", *message[1:]) not in filed]
@@ -108,6 +111,7 @@ def test_only_the_end_of_the_retention_destroys_mail(sites, beijing, shanghai, c
 
     # A copy that cannot keep mail deletes none, and says so.
     kept = (copy.dir / "kept").rename(copy.dir / "away")
+    copy.kept.mkdir()  # the mount point of a disk that is missing
     anna.deletes(letters[:2], at=beijing)
     eventually(lambda: "cannot keep deleted mail" in cluster.screen("status"))
     assert set(anna.reads(at=shanghai)) == set(letters)

@@ -83,6 +83,9 @@ static void the_mail_of_a_former_owner_never_comes_home(void)
     struct box boxes[] = {
         {"INBOX", 5, 1, NONE, 0}, {"INBOX", 4, NONE, 9, 0}, {"Work", 4, NONE, 9, 0}, {0}};
     CHECK_STR_EQ(actions(REPAIR_REJOIN, boxes), "run");
+    struct repair_progress undelete = {.kind = REPAIR_RESTORE, .undelete.since_ms = 1};
+    CHECK_EQ(repair_plan(&scan, &undelete), REPAIR_RUN);
+    CHECK_EQ(undelete.kind, REPAIR_NONE);
     boxes[1].uidvalidity = 6; /* the copy has made it later */
     CHECK_STR_EQ(actions(REPAIR_REJOIN, boxes), "send 3, compare 2, overwrite");
 }
