@@ -212,7 +212,7 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
                                    uint64_t now_ms)
 {
     bool has_mail = u->again && u->why == COPY_CHANGED;
-    if (r->began) {
+    if (r->began || r->probes) { /* a run without a state removes a probe that is left over */
         schedule_forget_state(s, u);
     }
     u->rest_until_ms = now_ms + least(patience_ms(u->failures++),

@@ -149,8 +149,8 @@ bool doveadm_server_connect(struct doveadm_server *s)
 {
     struct sockaddr_un a = {.sun_family = AF_UNIX};
     struct timeval limit = {.tv_sec = CONNECT_S};
-    if (s->fd >= 0) {
-        return true;
+    if (s->fd >= 0 || s->lost) {
+        return !s->lost;
     }
     if (s->base[0] != '/' && !find_base(s)) {
         return doveadm_server_fail(
@@ -177,11 +177,13 @@ bool doveadm_server_connect(struct doveadm_server *s)
         return true;
     }
     doveadm_server_disconnect(s);
+    s->lost = true;
     return false;
 }
 
 void doveadm_server_disconnect(struct doveadm_server *s)
 {
+    s->lost = false;
     if (s->fd >= 0) {
         close(s->fd);
     }
@@ -192,6 +194,7 @@ void doveadm_server_disconnect(struct doveadm_server *s)
 static bool lost(struct doveadm_server *s)
 {
     doveadm_server_disconnect(s);
+    s->lost = true;
     return doveadm_server_fail(s, DSYNC_FAILED,
                                "Dovecot has closed the connection. Its log may say why");
 }

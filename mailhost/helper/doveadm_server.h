@@ -24,6 +24,9 @@ struct doveadm_server {
     void (*leave)(struct doveadm_server *s); /* then this ends the process */
 
     int fd; /* -1: not connected */
+    /* A task must not skip a step because Dovecot was away for a moment. So after a lost connection
+     * each command fails, until the owner clears this or disconnects. */
+    bool lost;
     uint64_t connected_ms;
     uid_t uid; /* of Dovecot's process: root, unless `service doveadm` names a user */
     char base[FEED_PATH_MAX]; /* Dovecot's base_dir; empty: not known, or nothing listens there */

@@ -298,6 +298,7 @@ static void work(struct worker *w)
     if (n < (ssize_t)sizeof(order.o)) {
         leave(s);
     }
+    s->lost = false;
     if (order.o.task == DSYNC_CONNECT) {
         (void)doveadm_server_connect(s); /* the next order says what is wrong */
         return;

@@ -240,6 +240,7 @@ void kept_expire(struct doveadm_server *s)
         (void)doveadm_server_wait(s, -1, -1, 0); /* ends this process if the feed has ended */
         if (expire_user(dirfd(top), s->user, (time_t)((now_ms - retention_ms) / 1000)) > 0 &&
             doveadm_user_valid(s->user)) {
+            s->lost = false;
             (void)doveadm_server_run(s, WORDS("purge"));
         }
     }

@@ -381,6 +381,19 @@ static void a_dovecot_that_is_gone_is_found_again(void)
     close(fd);
 }
 
+/* Otherwise the run would succeed, and the probe would stay in the user's folders for good. */
+static void a_step_that_dovecot_has_missed_fails_the_whole_task(void)
+{
+    begin();
+    dsync.tidy = TIDY_PROBE;
+    start_home("");
+    int fd = connected();
+    hears(fd, "\tanna\tmailbox list\t--\t" WORK_FOLDER "probe%\n");
+    close(fd);
+    until_ended(DSYNC_FAILED, "Dovecot has closed the connection. Its log may say why");
+    finish();
+}
+
 static void a_silent_dovecot_ends_a_run_at_each_step(void)
 {
     for (int step = 0; step < 4; step++) {
@@ -726,6 +739,7 @@ CHECK_MAIN
     RUN(the_feed_gets_no_connection_that_takes_commands);
     RUN(each_answer_of_dovecot_has_its_end);
     RUN(a_dovecot_that_is_gone_is_found_again);
+    RUN(a_step_that_dovecot_has_missed_fails_the_whole_task);
     RUN(a_silent_dovecot_ends_a_run_at_each_step);
     RUN(a_canceled_run_ends_when_dovecot_has_ended_it);
     RUN(a_worker_that_dies_is_replaced);
