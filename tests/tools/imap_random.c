@@ -35,8 +35,8 @@
 #define NAMES_MAX        64
 #define NAME_BYTES       400
 #define LINE_BYTES       8192
-#define RECONNECTS       5
-#define PARTS_MAX        3 /* of a mailbox's name */
+#define RECONNECTS       60 /* seconds: a test may kill Dovecot, and start it on a busy host */
+#define PARTS_MAX        3  /* of a mailbox's name */
 #define UIDS_OF_INTEREST 40u
 
 struct session {

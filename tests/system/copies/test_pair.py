@@ -1,7 +1,6 @@
 """clusterctl copy pair, status and off; limits; public folders; two hosts with one storage."""
 import base64
 import re
-import shutil
 
 import pytest
 
@@ -115,7 +114,8 @@ def test_all_namespaces_are_copied_and_public_folders_restored(sites, beijing, s
     eventually(lambda: cluster.ctl("copy status"))
     eventually(cluster.says_all_mail_is_twice)
 
-    shutil.rmtree(beijing.dovecot.dir / "public/.News")
+    # A feed may write an index there at any moment, so the folder goes in one step.
+    (beijing.dovecot.dir / "public/.News").rename(beijing.dovecot.dir / "lost")
     cluster.change(f"copy restore {BOSS}", confirm=BOSS)
     eventually(lambda: cluster.ask(f"home show {BOSS}")["repair"], equals=None)
     assert public_mail(beijing) == public_mail(shanghai) == news

@@ -118,6 +118,7 @@ copy status
 copy seed gone --plan
 copy repair anna --plan
 copy restore anna --plan
+undelete anna --since 1h --plan
 held list
 held release anna --plan
 user assign carl mail

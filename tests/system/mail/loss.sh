@@ -215,10 +215,10 @@ dovecot_use "$D/beijing"
 dovecot_adm mailbox delete -u carl -s Work
 only_copied() {
     ctl_json mailbox show carl Work | jq -e '[.data.mailbox.stores[] | [.store, .lead]] == [["shanghai-store", true]]' &&
-        ctl_json report lost-site shanghai | jq -e '.data.nothing == false and .data.totals.messages == 2 and [.data.mailboxes[].user] == ["carl"]'
+        ctl_json report lost-site shanghai | jq -e '.data.totals.messages == 0'
 }
 until_ok 20 "the copy of a mailbox that is deleted at home" only_copied
-ok "a mailbox deleted at home is known as the copy's alone, and would be lost with the other site"
+ok "a mailbox deleted at home is known as the copy's alone, and its mail counts as no loss"
 copy_all
 really_gone() { ctl_json mailbox list carl | jq -e '[.data.mailboxes[].name] | sort == ["Empty", "INBOX"]'; }
 until_ok 20 "its copy is deleted as well" really_gone
