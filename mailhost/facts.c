@@ -1,10 +1,13 @@
-/* Up to four children, one after the other. */
+/* Up to five children, one after the other. */
 #include "mailhost/facts.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
+#include "base/hash.h"
 #include "base/log_line.h"
+#include "base/text.h"
 #include "mailhost/dovecot/doveadm.h"
 
 struct named {
@@ -21,14 +24,32 @@ static void take_user(void *arg, struct feed_user *u)
     }
 }
 
+static void take_probe(struct facts *f)
+{
+    struct facts_probe *p = &f->probe;
+    char *reason;
+    unsigned long result = strtoul(f->line, &reason, 10);
+    bool passed = result == STORE_PROBE_PASSED;
+    p->result = result < STORE_PROBES ? (enum store_probe)result : STORE_PROBE_UNTRIED;
+    text_format(p->reason, sizeof(p->reason), "%s", reason + strspn(reason, " "));
+    text_clean(p->reason);
+    p->again_ms = uv_now(f->loop) +
+                  (passed ? FACTS_PASSED_MS
+                          : backoff_ms(FACTS_FAILED_MS, p->failures++, FACTS_FAILED_MAX_MS));
+    log_info("event=feed.probed user=%s result=%d why=\"%s\"", f->user, p->result, p->reason);
+}
+
 static void take_line(struct facts *f)
 {
     if (f->step == FACTS_SETTINGS) {
+        f->settings_hash = hash_bytes(f->settings_hash, f->line, f->line_n);
         dovecot_settings_take(&f->settings, f->line);
     } else if (f->step == FACTS_SPACE) {
         f->settings.facts.free_bytes = strtoull(f->line, NULL, 10);
     } else if (f->step == FACTS_KEPT) {
         f->keeps = true;
+    } else if (f->step == FACTS_PROBE) {
+        take_probe(f);
     }
 }
 
@@ -56,6 +77,12 @@ static void ask(struct facts *f, enum facts_step step, enum doveadm_ask question
     }
 }
 
+static bool probe_is_due(const struct facts *f)
+{
+    return f->keeps && f->user != NULL && f->config->copy_store[0] == '\0' &&
+           uv_now(f->loop) >= f->probe.again_ms;
+}
+
 static void on_ended(struct child *c)
 {
     struct facts *f = c->arg;
@@ -66,6 +93,9 @@ static void on_ended(struct child *c)
         memcpy(names->prefix, f->settings.facts.prefix, sizeof(names->prefix));
         names->separator = f->settings.facts.separator;
         f->keeps = f->keeps && (f->settings.facts.traits & STORE_RETENTION) != 0;
+        if (f->probe.settings_hash != f->settings_hash || f->config->copy_store[0] != '\0') {
+            f->probe = (struct facts_probe){.settings_hash = f->settings_hash};
+        }
     }
     if (f->stopping) {
         f->step = FACTS_IDLE;
@@ -81,8 +111,12 @@ static void on_ended(struct child *c)
     } else if (f->step == FACTS_SPACE && !f->keeps &&
                (f->settings.facts.traits & STORE_RETENTION) != 0) {
         ask(f, FACTS_KEPT, DOVEADM_KEPT, f->user);
+    } else if (f->step != FACTS_PROBE && probe_is_due(f)) {
+        ask(f, FACTS_PROBE, DOVEADM_PROBE, f->user);
     } else {
         f->known = f->settings.facts;
+        f->known.probe = f->probe.result;
+        memcpy(f->known.probe_reason, f->probe.reason, sizeof(f->probe.reason));
         f->known.traits &= f->step == FACTS_KEPT && !f->keeps ? ~(uint32_t)STORE_RETENTION : ~0u;
         f->step = FACTS_IDLE;
     }
@@ -96,6 +130,7 @@ void facts_look(struct facts *f, struct roster *roster, uint32_t sweep)
     }
     memset(&f->settings, 0, sizeof(f->settings));
     f->settings.copied = &f->config->copy_namespaces;
+    f->settings_hash = HASH_START;
     f->user = NULL;
     f->child.output = on_output;
     f->child.ended = on_ended;

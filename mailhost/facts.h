@@ -5,6 +5,7 @@
  *   PATH         where Dovecot keeps the mail of one user
  *   SPACE        what is free there
  *   KEPT         whether the running Dovecot has the retention of its files; until it says yes
+ *   PROBE        a probe message (helper/probe_message.h); only with retention, and no partner
  *
  * When a question fails, nothing is known until the next sweep: an old answer could hide that
  * somebody has just changed a setting. */
@@ -17,7 +18,20 @@
 
 #define FACTS_LINE_MAX 1024u /* what is longer is cut: none of our settings is */
 
-enum facts_step { FACTS_IDLE, FACTS_SETTINGS, FACTS_PATH, FACTS_SPACE, FACTS_KEPT };
+/* The feed sees no key of Dovecot, and so no change of one. So the probe message is repeated. */
+#define FACTS_PASSED_MS     600000u
+#define FACTS_FAILED_MS     1000u /* twice as long after each failure */
+#define FACTS_FAILED_MAX_MS 60000u
+
+enum facts_step { FACTS_IDLE, FACTS_SETTINGS, FACTS_PATH, FACTS_SPACE, FACTS_KEPT, FACTS_PROBE };
+
+struct facts_probe {
+    enum store_probe result;
+    char reason[STORE_REASON_SIZE];
+    uint64_t settings_hash; /* with which it was tried */
+    uint64_t again_ms;
+    unsigned failures;
+};
 
 struct facts {
     uv_loop_t *loop;
@@ -26,7 +40,9 @@ struct facts {
     enum facts_step step;
     struct child child;
     struct dovecot_settings settings; /* being read */
-    const char *user;                 /* whose mail shows the volume; borrowed from the roster */
+    uint64_t settings_hash;
+    struct facts_probe probe;
+    const char *user; /* whose mail shows the volume; borrowed from the roster */
     char line[FACTS_LINE_MAX];
     size_t line_n;
     uint64_t cpu_us; /* of all looks; the owner clears it */

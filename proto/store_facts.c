@@ -28,15 +28,18 @@ void store_facts_encode(const struct store_facts *f, Mq__StoreFacts *m)
     m->uidl_format = f->uidl_format;
     m->separator = (uint8_t)f->separator;
     m->prefix = (char *)(uintptr_t)f->prefix;
+    m->probe = f->probe;
+    m->probe_reason = (char *)(uintptr_t)f->probe_reason;
     m->n_users = STORE_USERS;
     m->users = (uint64_t *)(uintptr_t)f->users;
 }
 
 bool store_facts_decode(const Mq__StoreFacts *m, struct store_facts *f)
 {
-    size_t prefix_size = strlen(m->prefix) + 1;
+    size_t prefix_size = strlen(m->prefix) + 1, reason_size = strlen(m->probe_reason) + 1;
     memset(f, 0, sizeof(*f));
-    if (m->n_users != STORE_USERS || m->separator > '~' || prefix_size > sizeof(f->prefix)) {
+    if (m->n_users != STORE_USERS || m->separator > '~' || prefix_size > sizeof(f->prefix) ||
+        m->probe >= STORE_PROBES || reason_size > sizeof(f->probe_reason)) {
         return false;
     }
     f->version = m->version;
@@ -46,6 +49,8 @@ bool store_facts_decode(const Mq__StoreFacts *m, struct store_facts *f)
     f->uidl_format = m->uidl_format;
     f->separator = (char)m->separator;
     memcpy(f->prefix, m->prefix, prefix_size);
+    f->probe = (enum store_probe)m->probe;
+    memcpy(f->probe_reason, m->probe_reason, reason_size);
     memcpy(f->users, m->users, sizeof(f->users));
     return true;
 }

@@ -1,6 +1,6 @@
 /* What the other site must know of a mail store before one copies its mail to the other: the feed
  * sends it with its status, and `clusterctl copy check` compares two of them. No password, no key
- * and no name of a user is in it. Pure. */
+ * and no list of users is in it. Pure. */
 #ifndef MQ_PROTO_STORE_FACTS_H
 #define MQ_PROTO_STORE_FACTS_H
 
@@ -10,6 +10,7 @@
 
 #define COPY_PORT         7411u /* where a feed takes the mail of other stores */
 #define STORE_PREFIX_SIZE 64u
+#define STORE_REASON_SIZE 128u
 #define STORE_USERS       64u
 
 /* How Dovecot is configured. These bits travel: only append. */
@@ -33,12 +34,24 @@ enum store_trait {
     STORE_VIRTUAL_COPIED = 32768  /* [copy] namespaces names a virtual namespace */
 };
 
+/* What became of the probe message (mailhost/helper/probe_message.h). These numbers travel. */
+enum store_probe {
+    STORE_PROBE_UNTRIED,
+    STORE_PROBE_PASSED,
+    STORE_PROBE_NOT_SAVED,
+    STORE_PROBE_NOT_READ,
+    STORE_PROBE_NOT_KEPT,
+    STORE_PROBES
+};
+
 struct store_facts {
     uint32_t version, traits;
     uint64_t quota_bytes, free_bytes;
     uint64_t uidl_format; /* a hash of pop3_uidl_format; 0: the default */
     char separator;
     char prefix[STORE_PREFIX_SIZE];
+    enum store_probe probe;
+    char probe_reason[STORE_REASON_SIZE]; /* of a failure, in the words of Dovecot */
     /* Tell which users two stores do not have in common, without naming any. The hash of a name is
      * added to one of these sums. So if two sums differ by just this hash, one store has the name,
      * and the other has not. */

@@ -174,6 +174,33 @@ static void check_version(const struct copy_store *x, struct check *c)
     }
 }
 
+/* A feed tries the message only if Dovecot has our file, and only until the store has a partner. */
+static void check_probe(const struct copy_store *x, struct check *c)
+{
+    static const char *const rows[STORE_PROBES][2] = {
+        [STORE_PROBE_NOT_SAVED] = {"save",
+                                   "read the log of Dovecot there, and correct what it names"},
+        [STORE_PROBE_NOT_READ] = {"read back",
+                                  "with mail_crypt, give Dovecot the private key that fits its "
+                                  "public key. Otherwise give IMAP and doveadm the same plugins "
+                                  "and the same location of mail"},
+        [STORE_PROBE_NOT_KEPT] = {"delete and keep",
+                                  "run mailfeed configure there. The owner of the mail must be "
+                                  "able to reach [copy] kept_directory. Dovecot's log has more"},
+    };
+    char reason[TEXT_NAME_SIZE];
+    enum store_probe result = x->facts.probe;
+    if (result > STORE_PROBE_PASSED) {
+        say(c, REFUSES, "probe", rows[result][1],
+            "Dovecot of store %s could not %s a probe message: %s", x->name, rows[result][0],
+            text_name(x->facts.probe_reason, reason));
+    } else if (result == STORE_PROBE_UNTRIED && x->feed->copy_to[0] == '\0') {
+        say(c, REFUSES, "probe",
+            "wait for the next look at all mailboxes. Dovecot there must know at least one user",
+            "the feed of store %s has not tried a probe message yet", x->name);
+    }
+}
+
 /* A store may be a home or a copy tomorrow, so these count whatever it is today. */
 static void check_store(const struct copy_store *x, struct check *c)
 {
@@ -209,6 +236,8 @@ static void check_store(const struct copy_store *x, struct check *c)
             "Dovecot of store %s does not keep deleted mail, so its copies cannot follow a "
             "deletion",
             x->name);
+    } else {
+        check_probe(x, c);
     }
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
         if ((x->facts.traits & rows[i].trait) != 0) {

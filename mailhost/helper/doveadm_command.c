@@ -97,6 +97,7 @@ static const struct {
                          THE_PUBLIC}},
     [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-u", THE_USER, "INBOX"}},
     [DOVEADM_KEPT] = {true, false, {NULL}}, /* only checked here */
+    [DOVEADM_PROBE] = {true, false, {NULL}},
 };
 #define QUESTIONS_N (sizeof(questions) / sizeof(*questions))
 
@@ -104,6 +105,7 @@ static bool question_valid(const struct feed_config *f, const struct doveadm_que
 {
     return q->ask < QUESTIONS_N && file == questions[q->ask].file &&
            memchr(q->user, '\0', sizeof(q->user)) != NULL &&
+           memchr(q->prefix, '\0', sizeof(q->prefix)) != NULL &&
            (questions[q->ask].user ? doveadm_user_allowed(f, q->user) : q->user[0] == '\0');
 }
 

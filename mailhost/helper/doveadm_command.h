@@ -20,8 +20,9 @@
 #define DOVEADM_SETTINGS_BYTES_MAX (256u * 1024u)
 #define STATUS_FIELDS              "guid uidvalidity uidnext highestmodseq messages"
 /* Folders with this in their names are ours (work_folder.h). They are never reported. */
-#define WORK_FOLDER "mailquorum-work-"
-#define WORK_REJOIN WORK_FOLDER "rejoin" /* stranded mail on its way (mailhost/copy/stranded.h) */
+#define WORK_FOLDER  "mailquorum-work-"
+#define WORK_REJOIN  WORK_FOLDER "rejoin"  /* stranded mail on its way (mailhost/copy/stranded.h) */
+#define WORK_MESSAGE WORK_FOLDER "message" /* has the probe message (probe_message.h) */
 /* The hidden namespace with deleted mail (mailhost/dovecot/own_file.h). It is never reported or
  * copied. Dovecot lets no client make a folder with such a name. */
 #define KEPT_PREFIX "mailquorum..kept//"
@@ -40,6 +41,7 @@ enum doveadm_ask {
     DOVEADM_PATH,       /* where the INBOX of a user is */
     DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
     DOVEADM_KEPT,       /* no command line: a line if doveadm-server keeps mail of `user` */
+    DOVEADM_PROBE,      /* no command line: an enum store_probe, and a reason (probe_message.h) */
     DOVEADM_SPACE,      /* no command line: what is free at `user`, a path, or above it */
     DOVEADM_DSYNC       /* no command line, but a worker (dsync_worker.h) */
 };
@@ -48,6 +50,7 @@ struct doveadm_question {
     uint32_t ask;
     char user[USER_NAME_MAX + 1];
     struct uuid mailbox;
+    char prefix[STORE_PREFIX_SIZE]; /* DOVEADM_PROBE: of the namespace with the INBOX */
 };
 _Static_assert(sizeof(struct doveadm_question) <= 512, "a question is small");
 

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "mailhost/helper/dsync_worker.h"
 #include "mailhost/helper/kept.h"
+#include "mailhost/helper/probe_message.h"
 
 #define EXIT_REFUSED 64
 #define EXIT_FAILED  74
@@ -104,14 +105,19 @@ static void leave(struct doveadm_server *s)
 }
 
 /* Only doveadm-server itself knows whether Dovecot was reloaded after a change of its files. */
-static int say_kept(const struct order *o, const struct feed_config *config)
+static int ask_server(const struct order *o, const struct feed_config *config)
 {
     static struct doveadm_server s;
     s.config = config;
     s.user = o->q.user;
     s.fd = s.feed = -1;
     s.leave = leave;
-    dprintf(STDOUT_FILENO, "%s", doveadm_server_keeps(&s) ? "yes\n" : "");
+    if (o->q.ask == DOVEADM_KEPT) {
+        dprintf(STDOUT_FILENO, "%s", doveadm_server_keeps(&s) ? "yes\n" : "");
+    } else {
+        enum store_probe result = probe_message_try(&s, o->q.prefix);
+        dprintf(STDOUT_FILENO, "%d %s\n", result, result == STORE_PROBE_PASSED ? "" : s.why);
+    }
     return 0;
 }
 
@@ -135,9 +141,10 @@ static void run_child(const struct order *o, const struct feed_config *config,
         dprintf(STDERR_FILENO, "cannot run %s: %s\n", argv[0], strerror(errno));
         _exit(127);
     }
-    if (o->q.ask == DOVEADM_KEPT || answer_filter_needed(o->q.ask)) {
+    bool of_server = o->q.ask == DOVEADM_KEPT || o->q.ask == DOVEADM_PROBE;
+    if (of_server || answer_filter_needed(o->q.ask)) {
         closefrom(3); /* no exec closes the lifeline here */
-        _exit(o->q.ask == DOVEADM_KEPT ? say_kept(o, config) : run_filtered(o, config, argv));
+        _exit(of_server ? ask_server(o, config) : run_filtered(o, config, argv));
     }
     execute(argv);
 }
@@ -194,7 +201,8 @@ static void wait_for_child(const struct order *o, pid_t pid)
         if (recv(feed.fd, &number, 1, 0) <= 0) {
             feed.fd = -1;
         }
-        int with = number == SIGTERM && o->q.ask != DOVEADM_SESSION ? SIGTERM : SIGKILL;
+        bool has_session = o->q.ask == DOVEADM_SESSION || o->q.ask == DOVEADM_PROBE;
+        int with = number == SIGTERM && !has_session ? SIGTERM : SIGKILL;
         if (with == SIGKILL) {
             wait_for_rest(pid);
         }

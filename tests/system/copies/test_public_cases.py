@@ -2,10 +2,15 @@
 
 The small size gives all cases to one pair of sites at once. The full size also tries each alone.
 """
+import re
+import time
+
 import pytest
 
+from lib import repairs
 from lib.cluster import THREE_NODES
-from lib.dovecot import OWNER
+from lib.dovecot import IS_ROOT, OWNER
+from lib.lab import run
 from lib.wait import eventually
 
 ANNA = "anna@beijing.test"
@@ -103,3 +108,93 @@ def test_the_pair_is_refused(sites, beijing, cluster, names):
     eventually(findings, equals=sorted(REFUSED[name][0] for name in names))
     eventually(lambda: "this would be refused" in
                cluster.screen("copy pair --confirm beijing --reason test"))
+
+
+# ---- cases that only the probe message finds; only Shanghai has the setting
+
+def with_keys(public, private):
+    def text(dovecot):
+        for name in {public, private}:
+            if not (key := dovecot.dir / f"{name}.key").exists():
+                run("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "group:P-256",
+                    "-out", key)
+                run("openssl", "pkey", "-in", key, "-pubout", "-out", key.with_suffix(".pub"))
+                key.chmod(0o644)
+        public_file, private_file = dovecot.dir / f"{public}.pub", dovecot.dir / f"{private}.key"
+        return plugin("mail_crypt", dovecot) + by_version(f"""
+plugin {{
+  mail_crypt_global_public_key = <{public_file}
+  mail_crypt_global_private_key = <{private_file}
+  mail_crypt_save_version = 2
+}}""", f"""
+crypt_global_public_key_file = {public_file}
+crypt_global_private_key main {{
+  crypt_private_key_file = {private_file}
+}}""")(dovecot)
+    return text
+
+
+def with_another_place_for_imap(dovecot):
+    place = by_version("mail_location = maildir:~/other", "mail_path = ~/other")(dovecot)
+    return f"protocol imap {{\n  {place}\n}}"
+
+
+@pytest.mark.parametrize("stores", repairs.RUNS)
+@pytest.mark.seconds(35)
+def test_the_probe_message_refuses_a_copy_that_nobody_could_read(sites, beijing, shanghai, cluster,
+                                                                 ledger, seed, stores):
+    def is_refused(words):
+        eventually(lambda: re.search(f"store shanghai could not {words}.*this would be refused",
+                                     cluster.screen("copy pair --confirm beijing --reason test")))
+
+    def change_to(*config):
+        copy.config = list(config)
+        copy.write_config()
+        copy.adm("reload")
+
+    anna, copy = ledger.client(ANNA), shanghai.dovecot
+    sites.choose_stores(stores, seed)
+    copy.config += [with_keys("one", "two")]
+    sites.start(ANNA, paired=False, nodes=THREE_NODES)
+    anna.gets_mail_by_lmtp(at=beijing, count=5)
+    is_refused("read back a probe message: .*(key|ecrypt)")  # wrong-key
+
+    change_to(with_another_place_for_imap)
+    is_refused("read back a probe message: .IMAP does not give")
+
+    copy.kept.chmod(0o700 if IS_ROOT else 0o500)  # the owner of the mail cannot enter
+    change_to(with_keys("one", "one"))
+    is_refused("delete and keep")
+
+    copy.kept.chmod(0o711)
+    sites.pair()
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    sites.wait_until_equal(ANNA)
+    for site in sites:
+        assert repairs.WORK_FOLDER not in site.dovecot.adm(f"mailbox list -u {ANNA}")
+        assert site.dovecot.kept_files(ANNA) == []
+
+
+@pytest.mark.seconds(15)
+def test_a_crash_leaves_no_probe_message_behind(sites, beijing, cluster):
+    def probe_is_under_way():
+        for _ in range(2000):
+            if any(home.homes.glob(f"*/Maildir/.{repairs.WORK_FOLDER}message")):
+                return True
+            time.sleep(0.001)
+
+    home, bo = beijing.dovecot, "bo@beijing.test"
+    sites.start(ANNA, format="maildir", paired=False, nodes=THREE_NODES)
+    eventually(lambda: cluster.ctl("copy check"))
+    beijing.feed.stop()
+    beijing.feed.start()
+    eventually(probe_is_under_way)
+    beijing.feed.crash()
+
+    # The next probe takes another user.
+    home.add_user(bo)
+    beijing.feed.settings["dovecot.users"] = bo
+    beijing.feed.start()
+    eventually(lambda: any(bo in line for line in beijing.feed.events("feed.probed")))
+    assert repairs.WORK_FOLDER not in home.adm(f"mailbox list -u {ANNA}")
+    assert home.kept_files(ANNA) == []

@@ -16,8 +16,9 @@ static void two_equal_stores(void)
         .quota_bytes = GB,
         .free_bytes = 100 * GB,
         .separator = '/',
+        .probe = STORE_PROBE_PASSED,
     };
-    static const Mq__FeedStatus feed = {.users = 2};
+    static const Mq__FeedStatus feed = {.users = 2, .copy_to = (char *)""};
     beijing = (struct copy_store){"beijing", &feed, 1, 10 * GB, 0, "", facts};
     store_facts_add_user(&beijing.facts, "anna");
     store_facts_add_user(&beijing.facts, "bo");
@@ -65,6 +66,18 @@ static void a_key_that_needs_a_password_is_named_whatever_the_copy_has(void)
     beijing.facts.traits |= STORE_CRYPT | STORE_CRYPT_PASSWORD;
     shanghai.facts.traits |= STORE_CRYPT;
     CHECK_STR_EQ(findings(), "mail_crypt ");
+}
+
+static void only_a_store_with_a_partner_needs_no_probe_message(void)
+{
+    two_equal_stores();
+    beijing.facts.probe = STORE_PROBE_NOT_READ;
+    shanghai.facts.probe = STORE_PROBE_UNTRIED;
+    CHECK_STR_EQ(findings(), "probe probe ");
+    CHECK_EQ(refusals, 2);
+    beijing.facts.probe = STORE_PROBE_UNTRIED;
+    beijing.feed = shanghai.feed = &(Mq__FeedStatus){.copy_to = (char *)"other"};
+    CHECK_STR_EQ(findings(), "");
 }
 
 static void a_copy_needs_room_for_what_exists_once(void)
@@ -192,6 +205,7 @@ CHECK_MAIN
     RUN(equal_stores_can_be_copies_of_each_other);
     RUN(what_only_the_home_uses_would_be_lost);
     RUN(a_key_that_needs_a_password_is_named_whatever_the_copy_has);
+    RUN(only_a_store_with_a_partner_needs_no_probe_message);
     RUN(a_copy_needs_room_for_what_exists_once);
     RUN(a_smaller_quota_is_named_and_a_larger_one_is_not);
     RUN(folders_need_the_same_prefix_and_separator);
