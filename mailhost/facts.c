@@ -1,4 +1,4 @@
-/* Up to five children, one after the other. */
+/* A few children, one after the other. */
 #include "mailhost/facts.h"
 
 #include <stdlib.h>
@@ -24,6 +24,13 @@ static void take_user(void *arg, struct feed_user *u)
     }
 }
 
+static void take_disk(struct facts_disk *d, const char *line)
+{
+    char *total;
+    d->free_bytes = strtoull(line, &total, 10);
+    d->total_bytes = strtoull(total, NULL, 10);
+}
+
 static void take_probe(struct facts *f)
 {
     struct facts_probe *p = &f->probe;
@@ -45,7 +52,10 @@ static void take_line(struct facts *f)
         f->settings_hash = hash_bytes(f->settings_hash, f->line, f->line_n);
         dovecot_settings_take(&f->settings, f->line);
     } else if (f->step == FACTS_SPACE) {
-        f->settings.facts.free_bytes = strtoull(f->line, NULL, 10);
+        take_disk(&f->disks[DISK_OF_MAIL], f->line);
+        f->settings.facts.free_bytes = f->disks[DISK_OF_MAIL].free_bytes;
+    } else if (f->step == FACTS_KEPT_SPACE) {
+        take_disk(&f->disks[DISK_OF_KEPT], f->line);
     } else if (f->step == FACTS_KEPT) {
         f->keeps = true;
     } else if (f->step == FACTS_PROBE) {
@@ -75,6 +85,13 @@ static void ask(struct facts *f, enum facts_step step, enum doveadm_ask question
     if (doveadm_start(&f->child, f->loop, f->config, question, about, -1) != OK) {
         f->step = FACTS_IDLE;
     }
+}
+
+static void ask_space(struct facts *f, enum facts_step step, const char *path)
+{
+    struct facts_disk *d = &f->disks[step == FACTS_SPACE ? DISK_OF_MAIL : DISK_OF_KEPT];
+    text_format(d->path, sizeof(d->path), "%s", path);
+    ask(f, step, DOVEADM_SPACE, path);
 }
 
 static bool probe_is_due(const struct facts *f)
@@ -107,8 +124,10 @@ static void on_ended(struct child *c)
     } else if (f->step == FACTS_SETTINGS && f->user != NULL) {
         ask(f, FACTS_PATH, DOVEADM_PATH, f->user);
     } else if (f->step == FACTS_PATH) {
-        ask(f, FACTS_SPACE, DOVEADM_SPACE, f->line);
-    } else if (f->step == FACTS_SPACE && !f->keeps &&
+        ask_space(f, FACTS_SPACE, f->line);
+    } else if (f->step == FACTS_SPACE && f->config->copy_store[0] != '\0') {
+        ask_space(f, FACTS_KEPT_SPACE, f->config->kept_directory);
+    } else if ((f->step == FACTS_SPACE || f->step == FACTS_KEPT_SPACE) && !f->keeps &&
                (f->settings.facts.traits & STORE_RETENTION) != 0) {
         ask(f, FACTS_KEPT, DOVEADM_KEPT, f->user);
     } else if (f->step != FACTS_PROBE && probe_is_due(f)) {

@@ -4,6 +4,7 @@
  *   SETTINGS     `doveadm config -n`: version, plugins, namespaces, quota (dovecot_settings.h)
  *   PATH         where Dovecot keeps the mail of one user
  *   SPACE        what is free there
+ *   KEPT_SPACE   what is free for kept mail; only with a partner
  *   KEPT         whether the running Dovecot has the retention of its files; until it says yes
  *   PROBE        a probe message (helper/probe_message.h); only with retention, and no partner
  *
@@ -23,7 +24,22 @@
 #define FACTS_FAILED_MS     1000u /* twice as long after each failure */
 #define FACTS_FAILED_MAX_MS 60000u
 
-enum facts_step { FACTS_IDLE, FACTS_SETTINGS, FACTS_PATH, FACTS_SPACE, FACTS_KEPT, FACTS_PROBE };
+enum facts_step {
+    FACTS_IDLE,
+    FACTS_SETTINGS,
+    FACTS_PATH,
+    FACTS_SPACE,
+    FACTS_KEPT_SPACE,
+    FACTS_KEPT,
+    FACTS_PROBE
+};
+
+enum { DISK_OF_MAIL, DISK_OF_KEPT, FACTS_DISKS };
+
+struct facts_disk { /* by the last answer, also if a later question has failed */
+    char path[USER_NAME_MAX + 1];
+    uint64_t free_bytes, total_bytes; /* total_bytes 0: not known */
+};
 
 struct facts_probe {
     enum store_probe result;
@@ -42,6 +58,7 @@ struct facts {
     struct dovecot_settings settings; /* being read */
     uint64_t settings_hash;
     struct facts_probe probe;
+    struct facts_disk disks[FACTS_DISKS];
     const char *user; /* whose mail shows the volume; borrowed from the roster */
     char line[FACTS_LINE_MAX];
     size_t line_n;

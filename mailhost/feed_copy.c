@@ -216,7 +216,43 @@ static enum mail_end admit(struct gate *g, const Mq__MailBegin *m, uint64_t sinc
         bool has_list = f->positions.sweep != 0;
         return reads_users(f) ? MAIL_END_AGAIN : has_list ? MAIL_END_NO_USER : MAIL_END_FAILED;
     }
+    /* A repair may bring mail home. The gate asks the record whether one was ordered. */
+    if (g->disk_full && repair_decode(m->repair).kind == REPAIR_NONE) {
+        return MAIL_END_DISK_FULL;
+    }
     return homes_admit(&f->homes, m->user, f->config.copy_store, since_ms);
+}
+
+/* ---- disks ---- */
+
+static void set_disk_problem(struct feed *f, enum problem_kind kind, const struct facts_disk *d)
+{
+    if (d == NULL) {
+        problem_clear(&f->problems, kind, "");
+        return;
+    }
+    problem_raise(&f->problems, kind, "", clock_wall_ms(&clock_system),
+                  &(struct problem_facts){.names = {d->path},
+                                          .numbers = {d->free_bytes, f->config.reserve_bytes}});
+}
+
+/* A full disk never shortens the retention. Otherwise a thief at the home could flood the copy, and
+ * so push out the mail that it has kept. */
+static void judge_disks(struct feed *f)
+{
+    const struct facts_disk *low = NULL, *full = NULL;
+    uint64_t reserve = f->config.reserve_bytes;
+    for (unsigned i = 0; copies(f) && i < FACTS_DISKS; i++) {
+        const struct facts_disk *d = &f->facts.disks[i];
+        if (d->total_bytes != 0 && d->free_bytes < reserve) {
+            full = d;
+        } else if (d->total_bytes != 0 && d->free_bytes - reserve < d->total_bytes / 10) {
+            low = d;
+        }
+    }
+    f->gate.disk_full = full != NULL;
+    set_disk_problem(f, PROBLEM_DISK_FULL, full);
+    set_disk_problem(f, PROBLEM_DISK_LOW, full == NULL ? low : NULL);
 }
 
 /* ---- homes ---- */
@@ -382,6 +418,7 @@ void feed_copy_tick(struct feed *f)
     if (f->once || f->state == FEED_CLOSING) {
         return;
     }
+    judge_disks(f);
     homes_tick(&f->homes);
     takeover_tick(&f->takeover);
     gate_tick(&f->gate);

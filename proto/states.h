@@ -96,6 +96,7 @@ enum mail_end {
     MAIL_END_REPLACED,      /* home and copy have different INBOXes */
     MAIL_END_SAME_STORAGE,  /* home and copy are the same files */
     MAIL_END_OTHER_CLUSTER, /* the two feeds are bound to different clusters */
+    MAIL_END_DISK_FULL,     /* the copy has less room than its reserve */
     MAIL_ENDS
 };
 

@@ -39,6 +39,8 @@ static const char *const problem_ids[] = {
     [PROBLEM_CLUSTER] = "MQ-FEED-CLUSTER",
     [PROBLEM_HOME] = "MQ-HOME-UNCONFIRMED",
     [PROBLEM_TAKEOVER] = "MQ-HOME-WAITS",
+    [PROBLEM_DISK_LOW] = "MQ-COPY-DISK-LOW",
+    [PROBLEM_DISK_FULL] = "MQ-COPY-DISK-FULL",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -59,12 +61,15 @@ static const char *const problem_ids[] = {
     "remove what is gone"
 #define LOOK_AT_POSTCONF \
     "run postconf -c DIRECTORY on that host, and check [postfix] config_directories"
+#define MAKE_ROOM                                                                                 \
+    "enlarge this disk, or make room there. Kept mail goes only at the end of [copy] retention. " \
+    "If it has grown suddenly, look for an attack before you shorten that"
 #define NAME_THOSE \
     "name the instances that matter in [postfix] config_directories, and restart mailfeed"
 
 /* The parameters come in their order: %n the next name; the next number as %u a number, %d a span
- * of ms, %t a Unix time in ms, %s an enum status. In a hint %n is a word of a command.
- * {one|many} follows the number before it. */
+ * of ms, %t a Unix time in ms, %s an enum status, %b bytes. In a hint %n is a word of a
+ * command. {one|many} follows the number before it. */
 static const struct problem_row {
     enum problem_kind kind;
     enum problem_cause cause;
@@ -271,6 +276,15 @@ static const struct problem_row {
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_OTHER_CLUSTER,
      "the mail of this user is not copied, because the feed of store %n belongs to another cluster",
      BIND_FEED},
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DISK_FULL,
+     "the mail of this user is not copied, because a disk of store %n is full",
+     "make room there. The copying then goes on by itself"},
+    {PROBLEM_DISK_LOW, CAUSE_NONE,
+     "the disk with %n has only %b left. Below %b this store takes no more copies", MAKE_ROOM},
+    {PROBLEM_DISK_FULL, CAUSE_NONE,
+     "no mail is copied to this store, because the disk with %n has only %b left. [copy] "
+     "disk_reserve is %b",
+     MAKE_ROOM},
     {PROBLEM_COPY_PORT, CAUSE_NONE,
      "no mail is copied to this store, because the feed cannot listen at %n",
      "end the program that listens there (ss -ltnp), or change [copy] listen. The feed tries "
@@ -342,6 +356,8 @@ static void add_number(struct sentence *s, char kind, uint64_t n)
     char text[SPAN_TEXT_SIZE];
     if (kind == 'd') {
         sentence_add(s, "%s", span_format(n, text));
+    } else if (kind == 'b') {
+        sentence_add(s, "%s", size_format(n, text));
     } else if (kind == 's') {
         sentence_add(s, "%s", status_text((enum status)(n < STATUS_COUNT ? n : STATUS_COUNT)));
     } else if (kind == 't') {
@@ -399,7 +415,8 @@ void words_of_problem(const Mq__FeedProblem *t, struct words *out)
 
 enum severity problem_severity(uint32_t kind)
 {
-    return kind == PROBLEM_INBOX_REPLACED ? SEVERITY_RED : SEVERITY_YELLOW;
+    return kind == PROBLEM_INBOX_REPLACED || kind == PROBLEM_DISK_FULL ? SEVERITY_RED
+                                                                       : SEVERITY_YELLOW;
 }
 
 /* ---- states of nodes ---- */
@@ -471,9 +488,10 @@ const char *words_operation_unit(uint32_t kind)
 
 const char *words_mail_end(uint32_t end)
 {
-    static const char *const names[] = {
-        "done",    "again",    "waits",   "not_kept", "diverged", "failed",       "lost",
-        "no_user", "not_home", "no_home", "unsure",   "replaced", "same_storage", "other_cluster"};
+    static const char *const names[] = {"done",         "again",         "waits",    "not_kept",
+                                        "diverged",     "failed",        "lost",     "no_user",
+                                        "not_home",     "no_home",       "unsure",   "replaced",
+                                        "same_storage", "other_cluster", "disk_full"};
     return end < MAIL_ENDS ? names[end] : "unknown";
 }
 

@@ -53,6 +53,8 @@ enum problem_kind {
     PROBLEM_CLUSTER,
     PROBLEM_HOME,
     PROBLEM_TAKEOVER,
+    PROBLEM_DISK_LOW,
+    PROBLEM_DISK_FULL,
     PROBLEM_KINDS
 };
 
@@ -92,7 +94,8 @@ struct words {
 };
 
 void words_of_problem(const Mq__FeedProblem *t, struct words *out);
-/* Red: users have lost mail at their home. Any other kind is yellow, also an unknown one. */
+/* Red: users have lost mail at their home, or a copy is full. Any other kind is yellow, also an
+ * unknown one. */
 enum severity problem_severity(uint32_t kind);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */

@@ -94,6 +94,10 @@ const struct setting feed_config_table[] = {
                      "mail that was deleted at its home stays in this store for so long"),
     SETTING_STRING("copy", "kept_directory", FEED, kept_directory, "/var/lib/mailquorum-kept",
                    "where this store keeps deleted mail. Run mailfeed configure after a change"),
+    SETTING_BYTES(
+        "copy", "disk_reserve", FEED, reserve_bytes, "1GB", 0, 1ull << 50,
+        "this store takes no copies while the disk of its mail, or that of kept_directory, "
+        "has less room"),
     SETTING_LIST("copy", "important_users", FEED, important_users, "",
                  "patterns of the users whose mail is copied first"),
     SETTING_INTEGER("copy", "runs_max", FEED, copy_limits.runs, "4", 1, 64,

@@ -284,6 +284,9 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct gate_session *s = r->arg;
     s->end = gate_judge(result, s->home, s->gate->config->store);
+    if (s->end == MAIL_END_DONE && s->gate->disk_full && result->home->repair == REPAIR_NONE) {
+        s->end = MAIL_END_DISK_FULL;
+    }
     s->moved = result->home != NULL && result->home->generation > 1;
     /* Nothing is repaired before the probe has shown that these are not the files of the home. */
     if (repair_follow(&s->repair, result->home) || !uuid_zero(&s->probe)) {

@@ -49,6 +49,7 @@ struct gate {
     bool (*reported)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
     void *arg;
+    bool disk_full; /* the owner keeps it up to date: only users with a repair order have runs */
     struct acceptor acceptor;
     struct list sessions;
     struct slots greeting; /* those of them that have shown no certificate yet */

@@ -42,7 +42,7 @@ enum doveadm_ask {
     DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
     DOVEADM_KEPT,       /* no command line: a line if doveadm-server keeps mail of `user` */
     DOVEADM_PROBE,      /* no command line: an enum store_probe, and a reason (probe_message.h) */
-    DOVEADM_SPACE,      /* no command line: what is free at `user`, a path, or above it */
+    DOVEADM_SPACE,      /* no command line: free and all bytes of the disk with the path `user` */
     DOVEADM_DSYNC       /* no command line, but a worker (dsync_worker.h) */
 };
 

@@ -216,24 +216,26 @@ static void wait_for_child(const struct order *o, pid_t pid)
 }
 
 /* The feed may not enter homes, so the helper looks. A user without mail has no directory yet. */
-static uint64_t free_bytes(char *path)
+static struct statvfs find_disk(char *path)
 {
     struct statvfs v;
     while (statvfs(path, &v) != 0) {
         char *slash = strrchr(path, '/');
         if (slash == NULL || path[1] == '\0') {
-            return 0;
+            return (struct statvfs){0};
         }
         slash[slash == path] = '\0';
     }
-    return (uint64_t)v.f_bavail * v.f_frsize;
+    return v;
 }
 
 static void say_space(const struct order *o)
 {
     char path[sizeof(o->q.user) + 1];
     snprintf(path, sizeof(path), "%.*s", (int)sizeof(o->q.user), o->q.user);
-    dprintf(o->fds[FD_OUT], "%llu\n", (unsigned long long)free_bytes(path));
+    struct statvfs v = find_disk(path);
+    dprintf(o->fds[FD_OUT], "%llu %llu\n", (unsigned long long)v.f_bavail * v.f_frsize,
+            (unsigned long long)v.f_blocks * v.f_frsize);
     say(o, (struct helper_word){0});
 }
 

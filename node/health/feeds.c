@@ -151,7 +151,7 @@ static void problem(const struct judged *j, const Mq__FeedStatus *s, const Mq__F
     }
     text_format(at->next, sizeof(at->next), "%s", words.hint);
     finding_text(at, &text);
-    if (at->severity == SEVERITY_RED) {
+    if (at->severity == SEVERITY_RED && named) {
         sentence_add(&text, "%s lost mail on %s (", COUNT(at->users, "user has", "users have"),
                      host);
         name_alike(s, p, NULL, at->users, &text);

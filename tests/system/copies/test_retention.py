@@ -7,6 +7,7 @@ import pytest
 from lib import repairs
 from lib.cluster import THREE_NODES
 from lib.lab import run as run_program
+from lib.pager import Pager
 from lib.wait import eventually
 
 ANNA = "anna@beijing.test"
@@ -174,3 +175,47 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
         node.thaw()
     sites.wait_until_equal(ANNA)
     assert kept_at(shanghai) == 2
+
+
+@pytest.fixture
+def small_disk(shanghai):
+    """Shanghai's kept mail has a disk of 20 MB."""
+    shanghai.dovecot.kept.mkdir()
+    run_program("mount", "-t", "tmpfs", "-o", "size=20m,mode=711", "none", shanghai.dovecot.kept)
+    yield shanghai.dovecot.kept
+    run_program("umount", "--lazy", shanghai.dovecot.kept)
+
+
+@pytest.mark.root
+@pytest.mark.seconds(40)
+def test_a_full_disk_stops_the_copying_and_destroys_nothing(sites, beijing, shanghai, cluster,
+                                                            ledger, lab, small_disk):
+    anna, pager, ballast = ledger.client(ANNA), Pager(lab), small_disk / "ballast"
+    sites.start(ANNA, nodes=THREE_NODES, feed={"copy.disk_reserve": "10MB"},
+                settings=pager.settings)
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=5)
+    sites.wait_until_equal(ANNA)
+    anna.deletes(letters[:2], at=beijing)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+
+    ballast.write_bytes(bytes(9 << 20))
+    eventually(lambda: "MQ-COPY-DISK-LOW" in cluster.findings())
+    anna.gets_mail_by_lmtp(at=beijing)
+    sites.wait_until_equal(ANNA)
+    assert cluster.severity() == "yellow"
+
+    ballast.write_bytes(bytes(12 << 20))
+    eventually(lambda: pager.pages("red MQ-COPY-DISK-FULL"))
+    late = anna.gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: "a disk of store shanghai is full" in cluster.screen("status"))
+    assert ledger.lost(shanghai) == [(ANNA, *late)]
+    assert kept_at(shanghai) == 2
+
+    undelete(cluster, f"{ANNA} --since 1h")
+    eventually(lambda: set(anna.reads(at=beijing)), equals=anna.accepted)
+
+    ballast.unlink()
+    anna.gets_mail_by_lmtp(at=beijing)
+    repairs.assert_a_clean_end(sites, ANNA)
+    eventually(cluster.says_all_mail_is_twice)
