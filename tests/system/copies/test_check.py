@@ -58,6 +58,9 @@ def test_two_mail_hosts_pass_the_check_only_when_they_are_alike(sites, beijing, 
     (copy.dir / "conf.d/ours.conf").write_text(shanghai.feed.configure("--print"))
     eventually(findings, equals=["retention"])
     copy.adm("reload")
+    eventually(findings, equals=["probe"])  # --print makes no directory for kept mail
+    copy.kept.mkdir(0o711)
+    (copy.kept / ".mailquorum").touch()
     eventually(findings, equals=[])
     eventually(lambda: cluster.ctl("copy check"))
 
