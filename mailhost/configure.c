@@ -100,6 +100,18 @@ static bool read_settings(struct configure *c, struct dovecot_settings *out)
     return read;
 }
 
+enum status configure_read_names(struct feed_config *config, struct error *e)
+{
+    static struct configure c;
+    c.config = config;
+    if (!read_settings(&c, &c.before)) {
+        return error_set(e, STATUS_IO, "doveadm cannot read its settings, as the lines above say");
+    }
+    memcpy(config->names.prefix, c.before.facts.prefix, sizeof(config->names.prefix));
+    config->names.separator = c.before.facts.separator;
+    return OK;
+}
+
 static void take_directory(struct configure *c, void *arg, const char *line)
 {
     (void)arg;
@@ -320,25 +332,30 @@ static bool changes(const struct configure *c)
     return strcmp(f[0].before, f[0].after) != 0 || strcmp(f[1].before, f[1].after) != 0;
 }
 
-static enum status agree(const struct configure *c, enum configure_mode mode, struct error *e)
+enum status configure_ask(const char *question, struct error *e)
 {
     char answer[8] = "";
+    if (!isatty(STDIN_FILENO)) {
+        return error_set(e, STATUS_CANCELED, "nothing has changed. To do this, add --yes");
+    }
+    printf("%s [y/N] ", question);
+    fflush(stdout);
+    bool yes = fgets(answer, sizeof(answer), stdin) != NULL &&
+               (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
+    return yes ? OK : error_set(e, STATUS_CANCELED, "nothing has changed");
+}
+
+static enum status agree(const struct configure *c, enum configure_mode mode, struct error *e)
+{
     for (const struct file *f = c->files; f < c->files + FILES; f++) {
         if (f->after[0] != '\0') {
             printf("---- %s\n%s\n", f->path, f->after);
         }
     }
-    if (mode == CONFIGURE_YES) {
-        return OK;
-    }
-    if (!isatty(STDIN_FILENO)) {
-        return error_set(e, STATUS_CANCELED, "nothing has changed. To write this, add --yes");
-    }
-    printf("Write this, and reload Dovecot? Mail clients may have to connect again. [y/N] ");
-    fflush(stdout);
-    bool yes = fgets(answer, sizeof(answer), stdin) != NULL &&
-               (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
-    return yes ? OK : error_set(e, STATUS_CANCELED, "nothing has changed");
+    return mode == CONFIGURE_YES
+               ? OK
+               : configure_ask(
+                     "Write this, and reload Dovecot? Mail clients may have to connect again.", e);
 }
 
 /* ---- after ---- */

@@ -26,4 +26,10 @@ enum configure_mode {
 enum status configure_run(const struct feed_config *config, enum configure_mode mode,
                           struct error *e);
 
+/* `mailfeed erase` uses these steps, too. */
+/* Sets config->names. IO. */
+enum status configure_read_names(struct feed_config *config, struct error *e);
+/* Asks at the terminal. CANCELED: the answer is not yes, or there is no terminal. */
+enum status configure_ask(const char *question, struct error *e);
+
 #endif

@@ -1,5 +1,6 @@
 /* mailfeed CONFIG: reads the command line and the file, runs the loop, ends with what the feed
- * says. Exit codes: 0 done; 1 when --once or configure has failed; 64 usage; 78 configuration. */
+ * says. Exit codes: 0 done; 1 when --once, configure or erase has failed; 64 usage; 78
+ * configuration. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 #include "base/program.h"
 #include "base/version.h"
 #include "mailhost/configure.h"
+#include "mailhost/erase.h"
 #include "mailhost/feed.h"
 #include "proto/net/notify.h"
 
@@ -23,7 +25,8 @@ static const struct program program = {
     .summary = "reports what a mail server holds to a Mailquorum cluster",
     .synopsis = {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
                  "mailfeed configure [--yes | --print | --undo] [CONFIG]",
-                 "mailfeed --helper CONFIG", "mailfeed --print-config"},
+                 "mailfeed erase USER [--yes] [CONFIG]", "mailfeed --helper CONFIG",
+                 "mailfeed --print-config"},
     .text =
         "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
         "and reports them to the nodes of the cluster. After a restart it goes on where it "
@@ -31,7 +34,10 @@ static const struct program program = {
         "mailfeed does not run.\n\nTo copy mail, run mailfeed configure once as root. It shows a "
         "file for Dovecot's conf.d, asks, writes the file, checks it, reloads Dovecot, and tries "
         "it. With this file Dovecot tells mailfeed about each change, and keeps the copies of "
-        "deleted mail. Your own files stay as they are.\n\nmailfeed is two processes. The feed "
+        "deleted mail. Your own files stay as they are.\n\nmailfeed erase removes the copy and the "
+        "kept mail of one user from this host at once. It shows what it removes, and asks. It "
+        "refuses a user who is at home here, unless Dovecot no longer knows the user.\n\nmailfeed "
+        "is two processes. The feed "
         "talks to the network and "
         "has no rights. The helper runs doveadm with the rights that doveadm needs, and opens no "
         "connection. When root starts mailfeed, it starts the helper itself, and then becomes the "
@@ -42,12 +48,12 @@ static const struct program program = {
                 {"--helper", "be the helper of the feed at standard input"},
                 {"--print-config", "print every setting with its default"},
                 {"--debug", "write more log lines"},
-                {"--yes", "configure: do not ask"},
+                {"--yes", "configure and erase: do not ask"},
                 {"--print", "configure: only print the settings for Dovecot"},
                 {"--undo", "configure: remove the file; kept mail stays"},
                 {"--help", "print this text"}},
     .exits = {{"0", "done"},
-              {"1", "--once could not report everything, or configure has failed"},
+              {"1", "--once could not report everything, or configure or erase has failed"},
               {"64", "usage"},
               {"78", "configuration"}},
     .files = {{CONFIG_FILE, "the configuration"},
@@ -157,6 +163,42 @@ static int configure(int argc, char **argv)
     return 0;
 }
 
+static int erase(int argc, char **argv)
+{
+    static struct feed_config config;
+    struct tls_context *tls = NULL;
+    struct error e = {0};
+    const char *words[2] = {NULL, CONFIG_FILE};
+    unsigned n = 0;
+    bool asks = true;
+    for (int i = 2; i < argc; i++) {
+        if (strcmp(argv[i], "--help") == 0) {
+            return usage(stdout);
+        } else if (strcmp(argv[i], "--yes") == 0) {
+            asks = false;
+        } else if (argv[i][0] == '-' || n == 2) {
+            fprintf(stderr, "mailfeed: unexpected argument '%s'\n", argv[i]);
+            return usage(stderr);
+        } else {
+            words[n++] = argv[i];
+        }
+    }
+    if (n == 0) {
+        return usage(stderr);
+    }
+    bool loaded = feed_config_load(words[1], &config, &e) == OK &&
+                  feed_config_identify(&config, &tls, &e) == OK;
+    if (loaded) {
+        tls_context_free(tls);
+    }
+    if (!loaded || erase_run(&config, words[0], asks, &e) != OK) {
+        fflush(stdout);
+        fprintf(stderr, "mailfeed: %s\n", e.text);
+        return loaded ? 1 : EXIT_CONFIG;
+    }
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     static struct feed_config config;
@@ -166,6 +208,9 @@ int main(int argc, char **argv)
     const char *file = NULL, *socket = NULL;
     if (argc > 1 && strcmp(argv[1], "configure") == 0) {
         return configure(argc, argv);
+    }
+    if (argc > 1 && strcmp(argv[1], "erase") == 0) {
+        return erase(argc, argv);
     }
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0) {

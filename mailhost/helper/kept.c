@@ -15,6 +15,7 @@
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 #define MAIL      "mail"
+#define DEPTH_MAX 8u /* of directories; a Maildir needs four */
 
 static bool failed(struct doveadm_server *s, const char *what)
 {
@@ -34,10 +35,15 @@ static int open_top(const struct doveadm_server *s)
     return top;
 }
 
+static bool is_user_name(const char *name)
+{
+    errno = EINVAL;
+    return strchr(name, '/') == NULL && name[0] != '.';
+}
+
 static int open_user(int top, const char *name)
 {
-    if (strchr(name, '/') != NULL || name[0] == '.') {
-        errno = EINVAL;
+    if (!is_user_name(name)) {
         return -1;
     }
     if (mkdirat(top, name, 0711) == 0) {
@@ -247,4 +253,35 @@ void kept_expire(struct doveadm_server *s)
     if (top != NULL) {
         closedir(top);
     }
+}
+
+/* ---- erasing ---- */
+
+static bool erase_tree(int parent, const char *name, unsigned depth, bool removes, uint64_t *files)
+{
+    DIR *d = depth < DEPTH_MAX ? open_directory(parent, name) : NULL;
+    if (d == NULL && errno == ENOENT) {
+        return true;
+    }
+    bool erased = true;
+    int flags = d != NULL ? AT_REMOVEDIR : 0;
+    *files += d == NULL;
+    for (const char *entry; erased && (entry = next_name(d)) != NULL;) {
+        erased = erase_tree(dirfd(d), entry, depth + 1, removes, files);
+    }
+    if (d != NULL) {
+        closedir(d);
+    }
+    return erased && (!removes || unlinkat(parent, name, flags) == 0);
+}
+
+bool kept_erase(struct doveadm_server *s, bool removes, uint64_t *out_files)
+{
+    int top = open_top(s);
+    *out_files = 0;
+    bool erased = (top >= 0 && is_user_name(s->user) &&
+                   erase_tree(top, s->user, 0, removes, out_files) && fsync(top) == 0) ||
+                  failed(s, "erase the kept mail");
+    close(top);
+    return erased;
 }

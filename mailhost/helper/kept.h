@@ -11,7 +11,7 @@
  * destroys nothing. Dovecot's plugin lazy_expunge is a second net: it catches whatever else an
  * order of the feed or a stream of the other store expunges. Its folders there have other names.
  *
- * Only kept_expire() destroys kept mail of users. It goes by root's configuration and by the ctime of each
+ * The helper destroys kept mail of users only in kept_expire(). It goes by root's configuration and by the ctime of each
  * file, which nobody can set back. No order of the feed has a say in that. But the feed of this
  * host writes the stream of a run, so it must be trusted not to name the namespace there. */
 #ifndef MQ_MAILHOST_HELPER_KEPT_H
@@ -33,5 +33,8 @@ bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
 /* Removes what is older than [copy] retention, also of users who no longer exist. Dovecot then
  * frees the room that these users' deletions still take in an mdbox. */
 void kept_expire(struct doveadm_server *s);
+/* For `mailfeed erase`: counts the files in the directory of s->user, and with `removes` removes
+ * it. No order of the feed leads here. */
+bool kept_erase(struct doveadm_server *s, bool removes, uint64_t *out_files);
 
 #endif
