@@ -86,8 +86,15 @@ static bool list_folders(struct erase *x, const struct feed_config *c)
 static bool delete_folders(struct erase *x, const struct feed_config *c)
 {
     struct doveadm_server *s = &x->server;
-    for (size_t at = 0; at < x->folders.size; at += strlen((char *)x->folders.data + at) + 1) {
-        (void)RUN(s, "mailbox delete", "-s", "-Z", "--", (char *)x->folders.data + at);
+    for (size_t at = 0; at < x->folders.size;) {
+        char *name = (char *)x->folders.data + at, *last;
+        at += strlen(name) + 1;
+        (void)RUN(s, "mailbox delete", "-s", "-Z", "--", name);
+        /* The list lacks a parent that is only a directory. It goes with its last child. */
+        while ((last = strrchr(name, c->names.separator)) != NULL) {
+            *last = '\0';
+            (void)RUN(s, "mailbox delete", "-e", "--", name);
+        }
     }
     return list_folders(x, c) && RUN(s, "purge") &&
            (x->messages == 0 ||

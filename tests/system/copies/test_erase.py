@@ -15,6 +15,13 @@ def erase(site, *words, code=0):
     return done.stdout + done.stderr
 
 
+def with_public_folders(dovecot):
+    public = dovecot.make_directory(dovecot.dir / "public")
+    place = {"2.3": f"location = maildir:{public}",
+             "2.4": f"mail_driver = maildir\n  mail_path = {public}"}[dovecot.version]
+    return f"namespace public {{\ntype = public\nprefix = Public/\nseparator = /\n{place}\n}}"
+
+
 def files_with_mail(site, user):
     """Looks behind Dovecot's back, because an mdbox frees its room late."""
     return [file for top in (site.dovecot.home(user), site.dovecot.kept / user)
@@ -26,7 +33,7 @@ def files_with_mail(site, user):
 def test_root_erases_one_copy_and_no_home(sites, beijing, shanghai, ledger, seed, run):
     anna, bo, copy = ledger.client(ANNA), ledger.client(BO), shanghai.dovecot
     sites.choose_stores(run, seed)
-    sites.start(ANNA, BO, nodes=THREE_NODES)
+    sites.start(ANNA, BO, nodes=THREE_NODES, dovecot=with_public_folders)
     for client in (anna, bo):
         letters = client.gets_mail_by_lmtp(at=beijing, count=5)
         client.moves(letters[:2], to="Work/Old", at=beijing)
@@ -42,9 +49,12 @@ def test_root_erases_one_copy_and_no_home(sites, beijing, shanghai, ledger, seed
     assert ledger.lost(beijing) == ledger.lost(shanghai) == []
 
     beijing.feed.stop()
+    copy.adm(f"mailbox create -u {ANNA} Public/News")
+    copy.adm(f"save -u {ANNA} -m Public/News", input="Subject: for all\n\nx\n")
     erase(shanghai, ANNA, "--yes")
     assert files_with_mail(shanghai, ANNA) == []
     assert "Work" not in copy.adm(f"mailbox list -u {ANNA}")
+    assert copy.number(BO, "messages", "Public/News") == 1
     assert len(bo.reads(at=shanghai)) == 4 and copy.kept_files(BO)
 
     copy.users.remove(BO)
