@@ -58,7 +58,30 @@ def with_doveadm_as_vmail(dovecot):
         "", f"service config {{\n  unix_listener config {{\n    {user}\n  }}\n}}")(dovecot)
 
 
+def with_compression(dovecot):
+    return by_version(plugin("zlib", dovecot) + "plugin {\n  zlib_save = gz\n}",
+                      plugin("mail_compress", dovecot) + "mail_compress_write_method = gz")(dovecot)
+
+
+def with_attachments_apart(dovecot):
+    path = dovecot.make_directory(dovecot.dir / "attachments")
+    return by_version(f"mail_attachment_dir = {path}\nmail_attachment_min_size = 1",
+                      f"mail_ext_attachment_path = {path}\nmail_ext_attachment_min_size = 1\n"
+                      "mail_ext_attachment {\n  fs posix {\n  }\n}")(dovecot)
+
+
+def with_indexes_apart(dovecot):
+    return by_version(f"mail_location = {dovecot.format}:~/Maildir:INDEX=~/index:CONTROL=~/control",
+                      "mail_index_path = ~/index\nmail_control_path = ~/control")(dovecot)
+
+
 WORK = {
+    "right-key": lambda dovecot: with_keys("one", "one")(dovecot),
+    "compression": with_compression,
+    "attachments-apart": with_attachments_apart,
+    "indexes-apart": with_indexes_apart,
+    "automatic-folder": "namespace inbox {\n  mailbox Sent {\n    auto = subscribe\n  }\n}",
+    "no-hard-links": "maildir_copy_with_hardlinks = no",
     "doveadm-as-vmail": with_doveadm_as_vmail,
     "virtual": with_virtual_folder,
     "lazy-expunge": with_lazy_expunge,
@@ -91,6 +114,7 @@ def test_mail_and_deletions_are_copied(sites, beijing, shanghai, cluster, ledger
 # ---- cases that must be refused; only Beijing has the setting
 
 REFUSED = {
+    "courier-prefix": ("prefix", "namespace inbox {\n  prefix = INBOX/\n}"),
     "pop3-format": ("pop3_uidl_format", by_version("pop3_uidl_format = %v.%u",
                                                    "pop3_uidl_format = %{uidvalidity}.%{uid}")),
     "mbox-drafts": ("mbox", by_version("mail_location = mbox:~/mail", "mail_driver = mbox")),
