@@ -23,6 +23,7 @@
 struct user {
     char name[NAME_SIZE], home[NAME_SIZE];
     uint64_t generation;
+    uint32_t home_inbox, copy_inbox; /* UIDVALIDITY: of one without a copy, and of one with */
 };
 
 struct counts { /* messages since the moment */
@@ -49,7 +50,9 @@ struct job {
     struct buffer users;            /* of struct user */
     struct buffer folders, changes; /* of the user at hand */
     struct counts all;
-    unsigned changed; /* folders */
+    unsigned changed;          /* folders */
+    size_t left_out;           /* users whose INBOX was replaced */
+    const char *left_out_user; /* the first of them; borrowed from `users` */
 };
 
 static enum status append(struct job *j, struct buffer *list, const void *item, size_t size)
@@ -83,6 +86,28 @@ static bool would_cancel(const struct undelete *order, const Mq__Home *h)
                                   (order->folder != 0 && order->folder != open.folder));
 }
 
+/* The INBOX of the copy may be that of a former owner of the name, if the home has a younger one.
+ * UIDVALIDITY is a time in Dovecot. */
+static void take_inbox(struct user *u, const Mq__Mailbox *m)
+{
+    bool at_home = false, copied = false;
+    for (size_t i = 0; i < m->n_stores; i++) {
+        bool home = strcmp(m->stores[i]->store, u->home) == 0;
+        at_home = at_home || home;
+        copied = copied || (!home && m->stores[i]->messages > 0);
+    }
+    if (copied) {
+        u->copy_inbox = m->uidvalidity;
+    } else if (at_home && m->uidvalidity > u->home_inbox) {
+        u->home_inbox = m->uidvalidity;
+    }
+}
+
+static bool is_replaced(const struct user *u)
+{
+    return u->copy_inbox != 0 && u->copy_inbox <= u->home_inbox;
+}
+
 static enum status read_folders(struct job *j, struct user *u)
 {
     Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
@@ -114,6 +139,9 @@ static enum status read_folders(struct job *j, struct user *u)
             memcpy(&f.guid, m->guid.data, m->guid.len == sizeof(f.guid) ? m->guid.len : 0);
             snprintf(f.name, sizeof(f.name), "%s", m->name);
             p.status = append(j, &j->folders, &f, sizeof(f));
+            if (strcmp(m->name, "INBOX") == 0) {
+                take_inbox(u, m);
+            }
         }
     }
     return pages_end(&p);
@@ -200,6 +228,11 @@ static enum status plan_user(struct job *j, struct screen *s, struct user *u)
     ctl_doing(j->c, "user %.200s", u->name);
     enum status status = read_folders(j, u);
     size_t n = j->folders.size / sizeof(struct folder);
+    if (status == OK && is_replaced(u)) {
+        json_array_append_new(json_object_get(s->data, "left_out"), json_text(u->name));
+        j->left_out_user = j->left_out++ == 0 ? u->name : j->left_out_user;
+        return OK;
+    }
     for (size_t i = 0; i < n && status == OK; i++) {
         status = read_changes(j, u, i);
     }
@@ -242,14 +275,22 @@ static void describe(const struct job *j, struct screen *s)
     }
     screen_set(s, "since", json_time(j->order.since_ms));
     screen_set(s, "messages", json_count(back));
-    screen_summary(s, "what %s lost since %s comes back: %s, and all folders that were deleted",
-                   COUNT(j->users.size / sizeof(struct user), "user has", "users have"),
-                   moment_format(j->order.since_ms, since), COUNT(back, "message", "messages"));
+    screen_summary(
+        s, "what %s lost since %s comes back: %s, and all folders that were deleted",
+        COUNT(j->users.size / sizeof(struct user) - j->left_out, "user has", "users have"),
+        moment_format(j->order.since_ms, since), COUNT(back, "message", "messages"));
     screen_note(
         s,
         "nothing is removed, so the %s since then. Only mail that a copy still keeps can "
         "come back: 7 days, unless [copy] retention says otherwise",
         COUNT(j->all.added, "message stays that was added", "messages stay that were added"));
+    if (j->left_out > 0) {
+        screen_note(s,
+                    "%s nothing, because the INBOX was replaced; -o json lists all. Unless that "
+                    "is a new person under an old name: clusterctl copy restore %s --plan",
+                    COUNT(j->left_out, "user gets", "users get"),
+                    text_word(j->left_out_user, "USER"));
+    }
     if (j->all.moved_away > 0 && !j->order.moved) {
         screen_note(s, "%s only moved. With --moved the old folder gets such mail back, too",
                     COUNT(j->all.moved_away, "message was", "messages were"));
@@ -263,6 +304,7 @@ static enum status make(struct plan *p, void *arg)
     enum status status = choose_users(j);
     struct user *users = (struct user *)j->users.data;
     screen_set(p->s, "folders", json_array());
+    screen_set(p->s, "left_out", json_array());
     plan_add_text(p, j->c->arguments.options.since);
     plan_add_number(p, j->order.folder);
     plan_add_number(p, j->order.moved);
@@ -270,6 +312,7 @@ static enum status make(struct plan *p, void *arg)
         status = plan_user(j, p->s, &users[i]);
         plan_add_text(p, users[i].name);
         plan_add_number(p, users[i].generation);
+        plan_add_number(p, is_replaced(&users[i]));
     }
     if (status == OK) {
         describe(j, p->s);
@@ -291,6 +334,9 @@ static enum status apply(struct plan *p, void *arg)
     body.undelete = &order;
     body.reason = (char *)(uintptr_t)j->c->arguments.options.reason;
     for (size_t i = 0; status == OK && i < n; i++) {
+        if (is_replaced(&users[i])) {
+            continue;
+        }
         body.user = users[i].name;
         body.store = users[i].home;
         body.generation = users[i].generation;
@@ -299,7 +345,7 @@ static enum status apply(struct plan *p, void *arg)
         status = status != OK ? status : mailbox_touch(j->c, body.user, "");
     }
     screen_summary(p->s, "STARTED  the feeds bring the deleted mail of %s back",
-                   COUNT(n, "user", "users"));
+                   COUNT(n - j->left_out, "user", "users"));
     screen_note(p->s, "to see what is left: clusterctl copy status");
     return status;
 }

@@ -1,0 +1,138 @@
+"""A thief has root and the keys of Beijing's mail host. One `undelete` brings all mail back.
+
+The test does not care whether the copy follows the deletions, or holds them.
+"""
+import re
+import shutil
+import sys
+import time
+from datetime import datetime, timezone
+
+import pytest
+
+from lib import thief
+from lib.cluster import THREE_NODES
+from lib.lab import run
+from lib.wait import eventually
+
+LI, WIPED = "li@shanghai.test", "wiped@beijing.test"
+KEPT = "mailquorum..kept//"
+
+
+def places(client, site):
+    """Returns (folder, id) of each message that IMAP gives with its original hash."""
+    client.numbers.clear()
+    client.reads(at=site)
+    return sorted((folder, id) for folder, _, id in client.numbers)
+
+
+# ---- what the thief does to a user
+
+def encrypts(home, user):
+    """Each file gets another name, as with most ransomware."""
+    for file in home.message_files(user):
+        folder = file.parent.parent.name
+        text = home.lab.random.randbytes(300).hex("\n", 36)
+        home.write_file(user, folder if folder[0] == "." else "", f"X: y\n\n{text}\n".encode())
+        file.unlink()
+
+
+def moves(home, user):
+    home.adm(f"mailbox create -u {user} Locked")
+    home.adm(f"move -u {user} Locked mailbox INBOX all")
+
+
+def deletes(home, user):
+    home.adm(f"expunge -u {user} mailbox INBOX all")
+    home.adm(f"mailbox delete -u {user} Work")
+
+
+def moves_and_deletes(home, user):
+    moves(home, user)
+    home.adm(f"expunge -u {user} mailbox Locked all")
+
+
+ATTACKS = (encrypts, moves, deletes, moves_and_deletes)
+
+
+def sends_stream(beijing, shanghai, command, victim):
+    """Returns whether the gate has let the run begin."""
+    home = beijing.dovecot
+    cluster_id = re.search(r"cluster=(\w+)", beijing.feed.events("feed.bound")[0])[1]
+    shows_kept = ["-o", "namespace/mailquorum/disabled=no"] if home.version == "2.3" else []
+    done = run(home.program("doveadm"), "-c", home.config_file, *shows_kept, *command.split(),
+               "-u", victim, "--", sys.executable, "-I", thief.__file__, shanghai.copy_port,
+               beijing.feed.settings["tls.certificate"], cluster_id, victim, code=None)
+    print(command, victim, done.stderr)
+    return re.search("the gate has (admitted|refused)", done.stderr)[1] == "admitted"
+
+
+@pytest.mark.root
+@pytest.mark.seconds(70, full=1500)
+def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shanghai, cluster, ledger,
+                                                         full):
+    def everywhere(site):
+        return [(client.user, *place) for client in victims for place in places(client, site)]
+
+    def unfinished():
+        return [user for user in users if cluster.ask(f"home show {user}")["repair"]]
+
+    def in_plan(what):
+        return {row["user"]: row[what] for row in cluster.ask(f"{command} --plan")["folders"]
+                if row[what] and row["folder"] != "Work"}
+
+    home, seconds = beijing.dovecot, 600 if full else 60
+    users = [f"user{n}@beijing.test" for n in range(500 if full else 8)]
+    attack_on = {user: ATTACKS[n % len(ATTACKS)] for n, user in enumerate(users)}
+    victims, li, wiped = list(map(ledger.client, users)), ledger.client(LI), ledger.client(WIPED)
+    home.format = "maildir"
+    for client in (*victims, wiped):
+        client.gets_files(at=beijing, count=6)
+        client.gets_files(at=beijing, count=3, directory=".Work")
+    sites.start(*users, LI, WIPED, nodes=THREE_NODES)
+    li.gets_mail_by_lmtp(at=shanghai, count=5)
+    originals = everywhere(beijing)
+    eventually(lambda: ledger.lost(shanghai), equals=[], seconds=seconds)
+    sites.wait_until_equal(LI)
+    eventually(cluster.says_all_mail_is_twice, seconds=seconds)
+    mail_of_li = shanghai.dovecot.contents(LI)
+    time.sleep(1.1)  # Dovecot's clock has whole seconds
+    since = datetime.now(timezone.utc).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+    # The feed reports and copies all that the thief does.
+    for user, attack in attack_on.items():
+        attack(home, user)
+    home.adm(f"expunge -u {LI} mailbox INBOX all")
+    shutil.rmtree(home.home(WIPED).rename(home.dir / "wiped"))
+    home.deliver(WIPED)
+    eventually(lambda: shanghai.dovecot.kept_files(users[2]) or cluster.ask("held list")["held"])
+
+    # He uses the key without the feed, and aims at the copies, the kept mail and Shanghai's user.
+    for user in (*users[:len(ATTACKS)], WIPED):
+        assert sends_stream(beijing, shanghai, "sync -1 -f", user)
+    home.make_directory(home.kept / users[2] / "mail")
+    for command in ("backup", f"backup -n {KEPT}", f"sync -1 -f -n {KEPT}", "sync -1 -f -N"):
+        assert sends_stream(beijing, shanghai, command, users[2])
+    assert not sends_stream(beijing, shanghai, "sync -1 -f", LI)
+    assert shanghai.dovecot.contents(LI) == mail_of_li
+
+    # The host is cleaned. What it had kept itself is gone.
+    beijing.feed.stop()
+    for directory in home.kept.glob("*@*"):
+        shutil.rmtree(directory)
+    beijing.feed.start()
+
+    command = f"undelete beijing --since {since} --moved"
+    for what, attack in (("added", encrypts), ("moved_here", moves)):
+        eventually(lambda: in_plan(what), seconds=seconds,
+                   equals={user: 6 for user in users if attack_on[user] is attack})
+    assert f"copy restore {WIPED}" in cluster.screen(f"{command} --plan")
+    cluster.change(command, confirm="beijing")
+    eventually(unfinished, equals=[], seconds=seconds)
+    assert [place for place in everywhere(beijing) if place[1] != "Locked"] == originals
+
+    # An INBOX that was replaced may be that of a new person, so it needs an order of its own.
+    cluster.change(f"copy restore {WIPED}", confirm=WIPED)
+    eventually(lambda: sorted(wiped.reads(at=beijing)), equals=sorted(wiped.accepted))
+    eventually(lambda: set(originals) - set(everywhere(shanghai)), equals=set(), seconds=seconds)
+    assert shanghai.dovecot.contents(LI) == mail_of_li
