@@ -11,9 +11,10 @@
  * destroys nothing. Dovecot's plugin lazy_expunge is a second net: it catches whatever else an
  * order of the feed or a stream of the other store expunges. Its folders there have other names.
  *
- * The helper destroys kept mail of users only in kept_expire(). It goes by root's configuration and by the ctime of each
- * file, which nobody can set back. No order of the feed has a say in that. But the feed of this
- * host writes the stream of a run, so it must be trusted not to name the namespace there. */
+ * The helper destroys kept mail of users only in kept_expire(). It goes by root's configuration
+ * and by the ctime of each file, which nobody can set back. No order of the feed has a say in
+ * that. But the feed of this host writes the stream of a run, so it must be trusted not to name
+ * the namespace there. */
 #ifndef MQ_MAILHOST_HELPER_KEPT_H
 #define MQ_MAILHOST_HELPER_KEPT_H
 
