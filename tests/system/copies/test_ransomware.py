@@ -2,17 +2,15 @@
 
 The test does not care whether the copy follows the deletions, or holds them.
 """
-import re
 import shutil
-import sys
 import time
 from datetime import datetime, timezone
 
 import pytest
 
-from lib import repairs, thief
+from lib import repairs
 from lib.cluster import THREE_NODES
-from lib.lab import run
+from lib.thief import sends_stream
 from lib.wait import eventually
 
 LI, WIPED = "li@shanghai.test", "wiped@beijing.test"
@@ -68,18 +66,6 @@ def moves_and_deletes(home, user):
 ATTACKS = (encrypts, moves, deletes, moves_and_deletes, leaves_a_note, encrypts_in_place)
 
 
-def sends_stream(beijing, shanghai, command, victim):
-    """Returns whether the gate has let the run begin."""
-    home = beijing.dovecot
-    cluster_id = re.search(r"cluster=(\w+)", beijing.feed.events("feed.bound")[0])[1]
-    shows_kept = ["-o", "namespace/mailquorum/disabled=no"] if home.version == "2.3" else []
-    done = run(home.program("doveadm"), "-c", home.config_file, *shows_kept, *command.split(),
-               "-u", victim, "--", sys.executable, "-I", thief.__file__, shanghai.copy_port,
-               beijing.feed.settings["tls.certificate"], cluster_id, victim, code=None)
-    print(command, victim, done.stderr)
-    return re.search("the gate has (admitted|refused)", done.stderr)[1] == "admitted"
-
-
 @pytest.mark.root
 @pytest.mark.seconds(70, full=1500)
 def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shanghai, cluster, ledger,
@@ -132,8 +118,10 @@ def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shangha
     for user in (*users[:len(ATTACKS)], WIPED):
         assert sends_stream(beijing, shanghai, "sync -1 -f", user)
     home.make_directory(home.kept / users[3] / "mail")
+    shows_kept = "-o namespace/mailquorum/disabled=no" if home.version == "2.3" else ""
     for command in ("backup", f"backup -n {KEPT}", f"sync -1 -f -n {KEPT}", "sync -1 -f -N"):
-        assert sends_stream(beijing, shanghai, command, users[3])
+        assert sends_stream(beijing, shanghai, f"{shows_kept} {command}", users[3])
+    assert any("another command" in line for line in shanghai.feed.events("gate.ended"))
     assert not sends_stream(beijing, shanghai, "sync -1 -f", LI)
     assert shanghai.dovecot.contents(LI) == mail_of_li
 
