@@ -532,12 +532,12 @@ FEEDS[beijing]=$!
 disown $!
 # The order covers only the users whom the store has reported by then.
 until_says 90 "(.data.reported_up_to | .[:19] + \"Z\" | fromdate) > $RETURNED" \
-    store rejoin beijing --plan || fail 'the returned store does not report its mail'
-cluster_ctl --node sh1 store rejoin beijing --plan | head -n 6 | sed 's/^/  /'
-cluster_ctl --node sh1 store rejoin beijing --confirm beijing --reason demo | head -n 1 |
+    repair beijing --plan || fail 'the returned store does not report its mail'
+cluster_ctl --node sh1 repair beijing --plan | head -n 6 | sed 's/^/  /'
+cluster_ctl --node sh1 repair beijing --confirm beijing --reason demo | head -n 1 |
     sed 's/^/  /'
-until_says 120 '(.data.messages | tonumber) == 0' store rejoin beijing --plan ||
-    fail "some mail is still only in beijing: $(cluster_ctl --node sh1 store rejoin beijing --plan)"
+until_says 120 '(.data.messages | tonumber) == 0' repair beijing --plan ||
+    fail "some mail is still only in beijing: $(cluster_ctl --node sh1 repair beijing --plan)"
 # shellcheck disable=SC2086 # a list of users
 fire_held "$D/shanghai/dovecot.conf" ${USERS[beijing]} >"$D/held-home"
 MISSING=$(awk 'NR == FNR { home[$1 " " $2]; next } /@beijing.test/ && !(($1 " " $2) in home)' \

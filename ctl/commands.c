@@ -75,7 +75,7 @@ const struct group daily[] = {
     {"look",
      {"status", "user show", "copy status", "lag", "explain", "events", "report lost-site"}},
     {"move users", {"home show", "home set"}},
-    {"get mail back", {"held list", "held release", "copy restore", "copy repair", "store rejoin"}},
+    {"get mail back", {"held list", "held release", "undelete", "repair"}},
     {"set up", {"init", "join", "copy check", "copy pair", "member replace", "config set"}},
 };
 const size_t daily_n = sizeof(daily) / sizeof(daily[0]);
@@ -494,20 +494,6 @@ const struct command commands[] = {
      .examples = {{"store forget beijing-old --plan", "what would be removed, in which shards"},
                   {"store forget beijing-old --confirm beijing-old --reason CHG-91", "remove it"}},
      .run = run_store_forget},
-    {.words = "store rejoin",
-     .summary = "bring home what only a returned mail store has",
-     .text = "Use this when a lost site is back, and its users have another home by now. Its mail "
-             "store is the copy then. Mail that was never copied is only there: that of the last "
-             "seconds, and what was delivered after the switch.\n\n"
-             "The plan names the users, and how many messages each has. The feeds then bring this "
-             "mail to the home of each user. It gets new UIDs there, and nothing else "
-             "changes. Mail that a user has deleted at home stays deleted. Afterwards the store is "
-             "an exact copy again.",
-     .args = "STORE",
-     PLANS_MAIL,
-     .examples = {{"store rejoin beijing --plan", "whose mail is only there"},
-                  {"store rejoin beijing --confirm beijing --reason FIRE", "bring it home"}},
-     .run = run_store_rejoin},
     {.words = "home list",
      .summary = "the home of each user",
      .text = "NEXT is the store that is about to become the home. With --store only the users "
@@ -588,8 +574,8 @@ const struct command commands[] = {
          "DONE is the part of a store's mail that another site has, too. OLDEST says how long the "
          "oldest other message has waited. AS OF is the age of the store's last complete report; "
          "? means that the record does not know. ETA follows from the bytes of the last half "
-         "minute, so many small messages take longer. Below stand the users who are being "
-         "restored, repaired or seeded.",
+         "minute, so many small messages take longer. READ BACK is the age of the oldest check of "
+         "any message. Below stand the users who are being repaired.",
      .marks = TABLE,
      .timeout_ms = 600000,
      .exits = {EXIT_DEGRADED},
@@ -605,30 +591,21 @@ const struct command commands[] = {
      PLANS_MAIL,
      .examples = {{"copy seed shanghai --plan", "what only the image has, and what it lacks"}},
      .run = run_copy_seed},
-    {.words = "copy repair",
-     .summary = "make a copy equal to its home again",
-     .text = "Use this when somebody has delivered or deleted mail at the copy. Mail that only the "
-             "copy has goes to the home first, and gets new UIDs there. Then the mailboxes that "
-             "differ are copied again. With --store: all copies in this store that differ.",
-     .args = "[USER...]",
-     .flags = {"store"},
+    {.words = "repair",
+     .summary = "make home and copy equal again, and lose nothing",
+     .text = "Use this when a lost site is back, after a dead disk, for damaged messages, or when "
+             "somebody has changed the copy. Name users, or one store for all users who need it "
+             "there. The plan says which side lacks what.\n\n"
+             "The home gets lost folders back with their UIDs, and single messages with new UIDs. "
+             "Mail that a user has deleted stays deleted. A mailbox of the copy that has a gap is "
+             "copied again beside the old one, and replaces it when it is complete. Deliveries "
+             "may go on. clusterctl copy status shows how far it is.",
+     .args = "NAME...",
+     .flags = {"good"},
      PLANS_MAIL,
-     .examples = {{"copy repair anna --plan", "how anna's copy differs"},
-                  {"copy repair anna --confirm anna --reason STRAY", "repair it"}},
-     .run = run_copy_repair},
-    {.words = "copy restore",
-     .summary = "give a home its lost mail back from the copy",
-     .text =
-         "Use this after a dead disk, or when held deletions were an accident. Lost folders come "
-         "back with their UIDs, and the mail that was delivered meanwhile is added. Single "
-         "messages come back with new UIDs; then clusterctl held release gives up the old "
-         "ones. With --store: all users whose home this store is.",
-     .args = "[USER...]",
-     .flags = {"store"},
-     PLANS_MAIL,
-     .examples = {{"copy restore --store beijing --plan", "what the copies have and lack"},
-                  {"copy restore anna --confirm anna --reason DISK", "restore one user"}},
-     .run = run_copy_restore},
+     .examples = {{"repair beijing --plan", "what this store lacks, and what only it has"},
+                  {"repair anna --confirm anna --reason DISK", "repair one user"}},
+     .run = run_repair},
     {.words = "undelete",
      .summary = "bring deleted mail back",
      .text =

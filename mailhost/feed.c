@@ -210,6 +210,7 @@ static void user_gone(struct feed *f, struct feed_user *u)
     problem_clear(&f->problems, PROBLEM_MESSAGE, u->name);
     problem_clear(&f->problems, PROBLEM_SAME_GUID, u->name);
     problem_clear(&f->problems, PROBLEM_DIVERGED, u->name);
+    problem_clear(&f->problems, PROBLEM_DAMAGED, u->name);
     stuck_over(&f->stuck, u);
     u->pending_since_ms = u->patient_until_ms = 0;
     u->failures = 0;

@@ -24,6 +24,7 @@
 #include "mailhost/mailbox/hinted.h"
 #include "mailhost/dovecot/hints.h"
 #include "mailhost/mailbox/position.h"
+#include "mailhost/mailbox/readback.h"
 #include "mailhost/mailbox/stuck.h"
 #include "mailhost/mailbox/sweep.h"
 #include "mailhost/mailbox/turn.h"
@@ -90,6 +91,7 @@ struct feed {
     uint32_t early_sweep_users;
     struct copier copier;
     struct gate gate;
+    struct readback readback;
     struct takeover takeover;
     struct feed_counters counters;
     struct problems problems;

@@ -38,12 +38,17 @@ void feed_copy_visits(struct feed *f, struct feed_user *u)
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v)
 {
     u->copy.important = feed_config_is_important(&f->config, u->name);
+    u->copy.has_folders = v->end == VISIT_OK;
+    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
+        u->copy.has_folders &= !u->mailboxes[i].present || !u->mailboxes[i].missed;
+    }
     if (v->homeless) {
         homes_forgotten(&f->homes, u->name);
     }
     if (!copies(f) || (v->end == VISIT_UNANSWERED && !v->reported)) {
         return;
     }
+    readback_wake(&f->readback, u);
     if (u->mailboxes_n > 0 && homes_find(&f->homes, u->name) == NULL) {
         homes_ask(&f->homes, u->name); /* the watch may have passed before we knew the name */
     }
@@ -104,8 +109,17 @@ static void mark_unreported(void *arg, struct feed_user *u)
     }
 }
 
+static void count_messages(void *arg, struct feed_user *u)
+{
+    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
+        *(uint64_t *)arg += u->mailboxes[i].messages;
+    }
+}
+
 void feed_copy_swept(struct feed *f)
 {
+    f->readback.messages = 0;
+    roster_each(&f->roster, count_messages, &f->readback.messages);
     if (feed_copy_alone(f)) {
         roster_each(&f->roster, mark_unreported, f);
     }
@@ -151,14 +165,40 @@ static void look(struct copier *c, struct copy_user *copy)
     }
 }
 
-static void on_copied(struct gate *g, const char *user, bool repaired)
+static void read_mail(struct copier *c, struct copy_user *copy)
+{
+    struct feed *f = c->arg;
+    readback_now(&f->readback, container_of(copy, struct feed_user, copy),
+                 copy->repair.kind != REPAIR_NONE);
+}
+
+static void on_unreadable(struct readback *r, struct feed_user *u)
+{
+    struct feed *f = r->arg;
+    if (copies(f) && is_at_home(f, u)) {
+        mark(f, u, COPY_CHANGED);
+    }
+}
+
+static struct bytes unreadable(struct gate *g, const char *user)
+{
+    const struct feed_user *u = roster_find(&((struct feed *)g->arg)->roster, user);
+    return u != NULL ? (struct bytes){u->copy.unreadable.data, u->copy.unreadable.size}
+                     : (struct bytes){0};
+}
+
+static void on_copied(struct gate *g, const char *user, enum gate_change change)
 {
     struct feed *f = g->arg;
-    struct feed_user *u = roster_find(&f->roster, user);
-    if (repaired) {
+    struct feed_user *u = copies(f) ? roster_find(&f->roster, user) : NULL;
+    if (u != NULL && change == GATE_REPAIRED) {
         compare_in_full(u);
-        feed_take_hint(f, user, HINT_TOUCH);
-    } else if (u != NULL && copies(f)) {
+        u->patient_until_ms = 0;
+        feed_enqueue(f, u, 0);
+        readback_again(&f->readback, u);
+    } else if (u != NULL && change == GATE_NOT_SENT) {
+        readback_now(&f->readback, u, true);
+    } else if (u != NULL) {
         visit_quickly(f, u);
     }
 }
@@ -219,6 +259,12 @@ static enum mail_end admit(struct gate *g, const Mq__MailBegin *m, uint64_t sinc
     /* A repair may bring mail home. The gate asks the record whether one was ordered. */
     if (g->disk_full && repair_decode(m->repair).kind == REPAIR_NONE) {
         return MAIL_END_DISK_FULL;
+    }
+    /* Each step of a repair goes by the record, which should know the step before. */
+    if (m->repair != NULL && m->repair->kind != REPAIR_NONE &&
+        (u->state != USER_IDLE || u->readback.busy) &&
+        uv_now(f->loop) < since_ms + GATE_ADMIT_MS_MAX / 2) {
+        return MAIL_END_AGAIN;
     }
     return homes_admit(&f->homes, m->user, f->config.copy_store, since_ms);
 }
@@ -304,6 +350,7 @@ static void begin_again(void *arg, struct feed_user *u)
 {
     struct feed *f = arg;
     copier_forget(&f->copier, &u->copy);
+    readback_wake(&f->readback, u);
     if (copies(f) && u->mailboxes_n > 0 && is_at_home(f, u)) {
         mark(f, u, COPY_UNKNOWN);
     }
@@ -325,6 +372,7 @@ static void follow_partner(struct feed *f, const char *to)
         for (uint64_t i = 0; i < f->config.imap_children_max; i++) {
             dsync_init(&f->slots[i].dovecot, f->loop, &f->config);
         }
+        readback_start(&f->readback);
     }
     if (strcmp(f->partner, to) != 0 && f->copier.lanes_n > 0) {
         log_info("event=copy.partner to=\"%s\"", to);
@@ -383,12 +431,16 @@ void feed_copy_start(struct feed *f)
     f->copier.problems = &f->problems;
     f->copier.name_here = name_here;
     f->copier.look = look;
+    f->copier.read = read_mail;
+    f->readback.world = &f->world;
+    f->readback.found = on_unreadable;
+    f->gate.unreadable = unreadable;
     f->gate.name_here = gate_name_here;
     f->copier.uplink = f->gate.uplink = &f->uplink;
     f->gate.admit = admit;
     f->gate.copied = on_copied;
     f->gate.reported = is_reported;
-    f->copier.arg = f->gate.arg = f;
+    f->copier.arg = f->gate.arg = f->readback.arg = f;
     f->takeover = (struct takeover){.loop = f->loop,
                                     .config = &f->config,
                                     .uplink = &f->uplink,
@@ -422,6 +474,7 @@ void feed_copy_tick(struct feed *f)
     homes_tick(&f->homes);
     takeover_tick(&f->takeover);
     gate_tick(&f->gate);
+    readback_tick(&f->readback);
     if (!f->gate.acceptor.open && uv_now(f->loop) >= f->listen_again_ms) {
         open_gate(f);
     }
@@ -432,6 +485,7 @@ void feed_copy_stop(struct feed *f)
     takeover_stop(&f->takeover);
     copier_stop(&f->copier);
     gate_stop(&f->gate);
+    readback_stop(&f->readback);
     for (uint64_t i = 0; f->copier.lanes_n > 0 && i < f->config.imap_children_max; i++) {
         dsync_close(&f->slots[i].dovecot, dsync_ignore);
     }

@@ -7,7 +7,7 @@
 
 struct sums {
     uint64_t pending, mailboxes, oldest_ms;
-    uint64_t inboxes_replaced, now_ms;
+    uint64_t inboxes_replaced, now_ms, scrubbed_ms;
 };
 
 static void count_user(void *arg, struct feed_user *u)
@@ -15,6 +15,11 @@ static void count_user(void *arg, struct feed_user *u)
     struct sums *n = arg;
     n->mailboxes += u->mailboxes_n;
     n->pending += u->pending_since_ms != 0;
+    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
+        uint64_t ms = u->mailboxes[i].readback.scrubbed_ms;
+        n->scrubbed_ms = u->mailboxes[i].messages > 0 && ms < n->scrubbed_ms ? ms : n->scrubbed_ms;
+    }
+    n->scrubbed_ms = !u->loaded && !u->unassigned && u->listed != 0 ? 0 : n->scrubbed_ms;
     n->inboxes_replaced += u->inbox_replaced;
     if (u->pending_since_ms != 0 && (n->oldest_ms == 0 || u->pending_since_ms < n->oldest_ms)) {
         n->oldest_ms = u->pending_since_ms;
@@ -47,7 +52,9 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     static char version[] = FEED_VERSION;
     uint64_t wall_ms = clock_wall_ms(&clock_system);
     Mq__FeedStatus m = MQ__FEED_STATUS__INIT;
+    n.scrubbed_ms = s->sweep_end_ms;
     roster_each(s->roster, count_user, &n);
+    m.scrubbed_ms = n.scrubbed_ms;
     m.host = (char *)c->host;
     m.site = (char *)c->site;
     m.store = (char *)c->store;

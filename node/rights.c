@@ -118,6 +118,7 @@ static unsigned command_parties(Mq__Command__BodyCase body)
         case MQ__COMMAND__BODY_QUEUE_OUTCOME:
         case MQ__COMMAND__BODY_STORE_POSITION:
         case MQ__COMMAND__BODY_HOME_CONFIRM:
+        case MQ__COMMAND__BODY_READ_BACK:
         case MQ__COMMAND__BODY_SESSION_OPEN:
         case MQ__COMMAND__BODY_SESSION_CLOSE:
         case MQ__COMMAND__BODY_LEVEL_TEST:
@@ -169,6 +170,9 @@ static enum status own_command(const struct asker *a, const Mq__Command *c, stru
     }
     if (c->body_case == MQ__COMMAND__BODY_QUEUE_OUTCOME) {
         return own_queue(a, c->queue_outcome->user, e);
+    }
+    if (c->body_case == MQ__COMMAND__BODY_READ_BACK) {
+        return c->read_back->decides ? denied(a, e) : own_store(a, c->read_back->store, e);
     }
     if (c->body_case == MQ__COMMAND__BODY_HOME_CONFIRM) {
         return own_store(a, c->home_confirm->store, e);

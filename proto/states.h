@@ -63,8 +63,7 @@ enum operation_kind {
  * (mailhost/copy/repair.h). */
 enum repair {
     REPAIR_NONE,
-    REPAIR_REJOIN,  /* mail that only the copy has comes home */
-    REPAIR_RESTORE, /* the home gets back what it has lost */
+    REPAIR_RESTORE, /* each store gets what it lacks from the other one */
     REPAIR_SEED,    /* the copy is an old image of the home: mail that only it has is deleted */
     REPAIRS
 };
@@ -72,10 +71,10 @@ enum repair {
 /* The mail that a run of the copier carries. */
 enum mail_way {
     MAIL_TO_COPY,
+    MAIL_REFILL, /* all of one mailbox, to a work folder of the copy */
     /* To the home: */
     MAIL_STRANDED, /* some messages of one mailbox */
-    MAIL_FOLDER,   /* a folder that the home never had */
-    MAIL_LOST,     /* a folder that the home may have lost */
+    MAIL_LOST,     /* a folder that the home may lack */
     MAIL_KEPT,     /* messages that one mailbox has lost, and the copy has kept */
     MAIL_WAYS
 };
@@ -87,6 +86,7 @@ enum mail_end {
     MAIL_END_WAITS,         /* done. Deletions wait until the copy has reported all new mail */
     MAIL_END_NOT_KEPT,      /* done. Deletions wait, because the copy could not keep the mail */
     MAIL_END_DIVERGED,      /* only as the cause of a problem: the copy has mail of its own */
+    MAIL_END_NOT_REPAIRED,  /* the same: the runs of a repair fail */
     MAIL_END_FAILED,        /* by Dovecot of either side */
     MAIL_END_LOST,          /* the connection between the feeds */
     MAIL_END_NO_USER,       /* the Dovecot or the feed of the copy does not know the user */

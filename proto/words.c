@@ -33,6 +33,7 @@ static const char *const problem_ids[] = {
     [PROBLEM_USER_UNKNOWN] = "MQ-FEED-USER-UNKNOWN",
     [PROBLEM_NAMESPACE] = "MQ-FEED-NAMESPACE",
     [PROBLEM_COPY] = "MQ-COPY-USER",
+    [PROBLEM_DAMAGED] = "MQ-COPY-DAMAGED",
     [PROBLEM_COPY_FEED] = "MQ-COPY-FEED",
     [PROBLEM_COPY_PORT] = "MQ-COPY-PORT",
     [PROBLEM_STATE] = "MQ-FEED-STATE",
@@ -50,9 +51,9 @@ static const char *const problem_ids[] = {
 #define LOOK_AT_MESSAGE                                                                           \
     "the log of Dovecot on that host has the file and the reason: often another owner, or a key " \
     "that is missing"
-#define LOOK_AT_COPY                                                                       \
-    "the log of mailfeed on this host has the reason, and that of Dovecot on both hosts. " \
-    "The feed tries again, each time later, up to 5 minutes"
+#define LOOK_AT_COPY                                                                      \
+    "the feed tries again, each time later, up to 5 minutes. It also looks for messages " \
+    "that Dovecot cannot read, and leaves them out"
 #define BIND_FEED                                                                               \
     "a backup was restored, and one mail host still follows the old cluster. Bind its feed to " \
     "the new one: docs/members.md, Restore a backup"
@@ -127,8 +128,7 @@ static const struct problem_row {
     {PROBLEM_INBOX_REPLACED, CAUSE_NONE,
      "the INBOX is gone or was replaced. Perhaps the mail store is not mounted. Nothing of this "
      "user is reported as deleted",
-     "mount the mail store. If its disk is lost: clusterctl copy restore USER --plan. If the "
-     "change "
+     "mount the mail store. If its disk is lost: clusterctl repair USER --plan. If the change "
      "is intended, set [dovecot] inbox_replaced = delete for one start of the feed"},
     {PROBLEM_UNASSIGNED, CAUSE_NONE,
      "%u {user has|users have} no shard, so {its|their} mail is not recorded{:|; one is} %n",
@@ -236,14 +236,14 @@ static const struct problem_row {
     {PROBLEM_DIVERGED, CAUSE_NONE,
      "the copy of this user at %n has other messages under the same numbers: %u of them are not in "
      "the record",
-     "clusterctl copy repair USER --plan brings these messages home, and makes the copy equal"},
+     "clusterctl repair USER --plan brings these messages home, and makes the copy equal"},
     {PROBLEM_QUEUE_DOWN, CAUSE_NONE, "Postfix on %n does not run, so it delivers no mail",
      "start Postfix on %n (systemctl start postfix). Its log says why it ended"},
     {PROBLEM_COPY, CAUSE_NONE,
-     "the mail of this user is not copied to store %n: %u tries in a row failed", LOOK_AT_COPY},
+     "the mail of this user is not copied to store %n: %u tries in a row failed: %n", LOOK_AT_COPY},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DONE,
      "some mail of this user is at this site only, although it was copied to store %n",
-     "the copy has probably lost these messages: clusterctl copy repair USER --plan. The log of "
+     "the copy has probably lost these messages: clusterctl repair USER --plan. The log of "
      "Dovecot on both hosts names other reasons"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NO_HOME,
      "the mail of this user is not copied, because the record does not know where its home is",
@@ -257,7 +257,7 @@ static const struct problem_row {
      "check the connection from that mail host to the nodes: clusterctl feed list"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DIVERGED,
      "store %n has mail of this user that the home never had. New mail is still copied",
-     "clusterctl store rejoin %n --plan brings it home. If more comes, find out who delivers "
+     "clusterctl repair %n --plan brings it home. If more comes, find out who delivers "
      "there: mail and logins of this user belong to the home"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NOT_KEPT,
      "store %n does not follow the deletions of this user, because it cannot keep deleted mail: %n",
@@ -265,11 +265,28 @@ static const struct problem_row {
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_REPLACED,
      "the mail of this user is not copied, because the INBOX at home and that in store %n are two "
      "different mailboxes",
-     "look whether the mail store of the home is mounted. If its disk is lost: clusterctl copy "
-     "restore USER --plan. If the INBOX at home is the right one, see docs/copying.md"},
+     "look whether the mail store of the home is mounted. If its disk is lost: clusterctl "
+     "repair USER --plan. If the INBOX at home is the right one, see docs/copying.md"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_SAME_STORAGE,
      "the mail exists only once: the host of store %n sees the same files as this one",
      "give each site a storage of its own. Two hosts that mount the same one are one mail store"},
+    {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NOT_REPAIRED,
+     "the repair of this user with store %n does not get further: %n",
+     "remove this cause, and the repair goes on by itself. New mail is still copied, if it can be"},
+    {PROBLEM_DAMAGED, CAUSE_NONE,
+     "%u {message is damaged:|messages are damaged. One is} UID %u in mailbox %n. Its text is not "
+     "the one that was copied",
+     "clusterctl repair USER --plan replaces such mail from the other site"},
+    {PROBLEM_DAMAGED, CAUSE_UNREAD,
+     "%u {message is damaged:|messages are damaged. One is} UID %u in mailbox %n. Dovecot cannot "
+     "read it: %n",
+     "if the other site has such mail, clusterctl repair USER --plan replaces it. Otherwise mend "
+     "or "
+     "remove its file. All other mail is still copied"},
+    {PROBLEM_DAMAGED, CAUSE_PARTNER,
+     "%u {message is damaged:|messages are damaged. One is} UID %u in mailbox %n. The other site "
+     "has another text, and it is not known which one is right",
+     "read it at both sites with doveadm fetch. Then: clusterctl repair USER --good STORE --plan"},
     {PROBLEM_COPY_FEED, CAUSE_NONE, "no mail is copied: the feed of store %n does not answer at %n",
      "check that mailfeed runs there, and that the firewall lets this host "
      "through"},
@@ -488,16 +505,16 @@ const char *words_operation_unit(uint32_t kind)
 
 const char *words_mail_end(uint32_t end)
 {
-    static const char *const names[] = {"done",         "again",         "waits",    "not_kept",
-                                        "diverged",     "failed",        "lost",     "no_user",
-                                        "not_home",     "no_home",       "unsure",   "replaced",
-                                        "same_storage", "other_cluster", "disk_full"};
+    static const char *const names[] = {"done",     "again",        "waits",         "not_kept",
+                                        "diverged", "not_repaired", "failed",        "lost",
+                                        "no_user",  "not_home",     "no_home",       "unsure",
+                                        "replaced", "same_storage", "other_cluster", "disk_full"};
     return end < MAIL_ENDS ? names[end] : "unknown";
 }
 
 const char *words_repair(uint32_t repair)
 {
-    static const char *const names[] = {"none", "repair", "restore", "seed"};
+    static const char *const names[] = {"none", "repair", "seed"};
     return repair < REPAIRS ? names[repair] : "unknown";
 }
 

@@ -48,6 +48,7 @@ enum problem_kind {
     PROBLEM_NAMESPACE,
     PROBLEM_COPY,      /* of one user */
     PROBLEM_COPY_FEED, /* of all */
+    PROBLEM_DAMAGED,
     PROBLEM_COPY_PORT,
     PROBLEM_STATE,
     PROBLEM_CLUSTER,

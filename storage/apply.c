@@ -124,6 +124,8 @@ static enum status dispatch(struct apply *a, const Mq__Command *c)
             return apply_home_set(a, c->home_set);
         case MQ__COMMAND__BODY_HOME_CONFIRM:
             return apply_home_confirm(a, c->home_confirm);
+        case MQ__COMMAND__BODY_READ_BACK:
+            return apply_read_back(a, c->read_back);
         case MQ__COMMAND__BODY_MAILBOX_ATTRIBUTES:
             return apply_mailbox_attributes(a, c->mailbox_attributes);
         case MQ__COMMAND__BODY_QUEUE_REPORT:

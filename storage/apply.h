@@ -29,6 +29,7 @@
 #define PENDING_STALE_MS \
     60000u /* another store may take over an unfinished new generation after this */
 #define DICT_OPS_MAX             1000u
+#define READ_BACK_MESSAGES_MAX   100u
 #define DICT_INCREMENTS_MAX      90u /* their answers fit ANSWER_BYTES_MAX */
 #define LAYOUT_BYTES_MAX         262144u
 #define SETTINGS_MAX             64u
@@ -119,6 +120,7 @@ enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c);
 enum status apply_user_rename(struct apply *a, const Mq__UserRename *c);
 enum status apply_home_set(struct apply *a, const Mq__HomeSet *c);
 enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c);
+enum status apply_read_back(struct apply *a, const Mq__ReadBack *c);
 enum status apply_tick(struct apply *a);
 
 /* Counts a changed dictionary entry for its owner. Sizes include the key; 0: there is no entry. */
@@ -195,6 +197,15 @@ void apply_sums_settle(struct apply *a, const struct store_sums *before, struct 
 void apply_marks_count(struct apply *a, struct mailbox_row *m, const struct generation *g,
                        uint32_t uid, const struct message_row *row, bool in);
 
+/* The store with this bit has read the message. hash: empty if it could not; NULL if instead an
+ * administrator says that it is right. The row's hash then lies in `room`. Pure. */
+void apply_readback_judge(struct message_row *row, uint16_t bit, const struct bytes *hash,
+                          uint8_t room[2 * HASH_BYTES]);
+/* The store with this bit no longer has the message. Pure. */
+void apply_readback_forget(struct message_row *row, uint16_t bit);
+void apply_readback_count(struct cursor_row *c, uint32_t uid, const struct proof *p, bool in);
+void apply_readback_answer(struct apply *a, const struct cursor_row *c);
+
 /* apply_message.c: one message of one generation, and the counters. The caller must mark the
  * mailbox row as changed. */
 
@@ -208,7 +219,11 @@ bool apply_message_conflicts(struct apply *a, const struct generation *g, uint16
  * UID, the record has that of the store that leads. Of the other store it only knows that it
  * differs. */
 void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generation *g,
-                          uint8_t slot, bool leads, const Mq__Message *c);
+                          uint8_t slot, bool leads, bool unread, const Mq__Message *c);
+/* apply_readback_judge() for a message of the current generation. False: the store lacks it. The
+ * strings of *out_row have only their sizes. */
+bool apply_message_read(struct apply *a, struct mailbox_row *m, uint8_t slot, uint32_t uid,
+                        const struct bytes *hash, struct message_row *out_row);
 /* The store no longer has a message under this UID: clears its mark. The message is expunged when
  * no store has it any more, or when this store leads. hold: then it is held instead, and so is one
  * that was held before. */

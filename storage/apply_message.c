@@ -83,7 +83,6 @@ static struct message_row as_reported(struct apply *a, const Mq__Message *c, uin
         .date = c->internal_date,
         .size = c->size,
         .guid = apply_data(c->guid),
-        .hash = apply_data(c->body_hash),
     };
     if (c->n_keywords == 0) {
         return row;
@@ -112,8 +111,7 @@ static bool same_content(const struct message_row *x, const struct message_row *
 {
     return x->flags == y->flags && x->modseq == y->modseq && x->date == y->date &&
            x->size == y->size && x->keyword_count == y->keyword_count &&
-           same_bytes(x->guid, y->guid) && same_bytes(x->hash, y->hash) &&
-           same_bytes(x->keywords, y->keywords);
+           same_bytes(x->guid, y->guid) && same_bytes(x->keywords, y->keywords);
 }
 
 /* An unknown GUID is like any other. */
@@ -193,11 +191,12 @@ static void bring_back(struct apply *a, struct mailbox_row *m, struct generation
  * facts are filled in. */
 static void only_mark(struct message_row *row, const struct message_row *old, uint8_t slot)
 {
-    struct bytes guid = row->guid, hash = row->hash;
+    struct bytes guid = row->guid;
+    struct proof proof = row->proof;
     *row = *old;
     row->slots = (uint16_t)(old->slots | (1u << slot));
     row->guid = old->guid.size > 0 ? old->guid : guid;
-    row->hash = old->hash.size > 0 ? old->hash : hash;
+    row->proof = proof;
 }
 
 /* A store still shows a message that is expunged. */
@@ -228,11 +227,24 @@ static void replace(struct apply *a, struct mailbox_row *m, struct generation *g
     }
 }
 
+/* Takes over what a report does not say. */
+static void inherit(struct message_row *row, const struct message_row *old)
+{
+    uint16_t unread = (uint16_t)(row->proof.unread & (old->expunged ? ~0u : ~(unsigned)old->slots));
+    row->guid = row->guid.size > 0 ? row->guid : old->guid;
+    row->hash = old->hash;
+    row->proof = old->proof;
+    row->proof.unread |= unread;
+    row->others = old->others;
+    row->added_s = old->added_s;
+}
+
 void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generation *g,
-                          uint8_t slot, bool leads, const Mq__Message *c)
+                          uint8_t slot, bool leads, bool unread, const Mq__Message *c)
 {
     struct key k = key_u32_u32(g->number, c->uid);
     struct message_row row = as_reported(a, c, slot);
+    row.proof.unread = unread ? row.slots : 0;
     struct message_row old;
     bool is_new = !get_message(a, &k, &old);
     if (a->rows->failed != OK) {
@@ -251,10 +263,7 @@ void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generat
         is_new = !get_message(a, &k, &old);
     }
     if (!is_new) {
-        row.guid = row.guid.size > 0 ? row.guid : old.guid;
-        row.hash = row.hash.size > 0 ? row.hash : old.hash;
-        row.others = old.others;
-        row.added_s = old.added_s;
+        inherit(&row, &old);
     }
     if (!is_new && old.expunged) {
         if ((!leads && old.last_slot != slot) || row.guid.size == 0 ||
@@ -282,6 +291,26 @@ void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generat
     if (!is_new && old.expunged) {
         bring_back(a, m, g, &old);
     }
+}
+
+bool apply_message_read(struct apply *a, struct mailbox_row *m, uint8_t slot, uint32_t uid,
+                        const struct bytes *hash, struct message_row *out_row)
+{
+    struct key k = key_u32_u32(m->current.number, uid);
+    uint8_t hashes[2 * HASH_BYTES];
+    if (!get_message(a, &k, out_row) || out_row->expunged || (out_row->slots & (1u << slot)) == 0) {
+        return false;
+    }
+    struct message_row old = *out_row;
+    apply_readback_judge(out_row, (uint16_t)(1u << slot), hash, hashes);
+    if (!same_bytes(old.hash, out_row->hash) || old.proof.unread != out_row->proof.unread ||
+        old.proof.read != out_row->proof.read || old.proof.damaged != out_row->proof.damaged) {
+        count(a, m, &m->current, uid, &old, false);
+        count(a, m, &m->current, uid, out_row, true);
+        put_message(a, &k, out_row, false);
+    }
+    out_row->hash.data = out_row->guid.data = out_row->keywords.data = NULL;
+    return true;
 }
 
 /* ---- gone ---- */
@@ -349,6 +378,7 @@ void apply_message_unmark(struct apply *a, struct mailbox_row *m, struct generat
     }
     count(a, m, g, uid, &row, false);
     row.slots = (uint16_t)(row.slots & ~bit);
+    apply_readback_forget(&row, bit);
     row.change = ++g->change;
     bool stays = row.slots != 0 && !leads;
     if (!stays && !hold && !row.held) {

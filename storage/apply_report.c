@@ -37,6 +37,7 @@ struct page {
     uint32_t home;      /* the store; 0: none */
     bool begins_home;   /* it is this store, by this report */
     bool new_home;      /* it is this store, whose last whole report was that of a copy */
+    bool repairs;       /* an administrator has ordered that for the user */
     bool stranger;      /* see apply_store_is_stranger() */
     uint32_t owner;
     uint32_t store;
@@ -59,8 +60,8 @@ struct page {
 
 static enum status check_message(struct apply *a, const Mq__Message *m)
 {
-    if (m->uid == 0 || m->uid > UID_MAX || m->guid.len > GUID_BYTES_MAX ||
-        m->body_hash.len > HASH_BYTES_MAX || m->flags > 31 || m->size > MESSAGE_SIZE_MAX) {
+    if (m->uid == 0 || m->uid > UID_MAX || m->guid.len > GUID_BYTES_MAX || m->flags > 31 ||
+        m->size > MESSAGE_SIZE_MAX) {
         return apply_refuse(a, REFUSAL_MESSAGE_FIELDS);
     }
     if (m->n_keywords > KEYWORDS_MAX) {
@@ -125,6 +126,7 @@ static void answer_report(struct apply *a, const struct page *p)
         a->report.uidvalidity = p->cursor->uidvalidity;
         a->report.messages = p->cursor->messages;
         a->report.diverged = p->cursor->diverged;
+        apply_readback_answer(a, p->cursor);
         /* A copy may lead a mailbox that the home has deleted. The user is not at home there. */
         a->report.leads = p->m != NULL && p->m->lead_slot == p->cursor->slot &&
                           (p->home == 0 || p->home == p->store);
@@ -166,6 +168,7 @@ static void find_home(struct apply *a, struct page *p)
     struct owner_row owner;
     (void)apply_owner_get(a, apply_text(p->c->user), &owner);
     p->mailboxes = owner.mailboxes;
+    p->repairs = owner.home.repair != REPAIR_NONE;
     p->begins_home = !p->c->home_elsewhere && apply_home_due(a, p->store, &owner);
     p->home = p->begins_home ? p->store : owner.home.store;
     p->new_home = p->home == p->store && p->cursor != NULL &&
@@ -383,6 +386,7 @@ static bool make_target(struct apply *a, struct page *p)
     struct mailbox_row *m = p->m;
     if (p->cursor == NULL) {
         p->cursor = new_cursor(m, p->store);
+        p->cursor->scrubbed_ms = a->rows->system.time_ms; /* it has no message yet */
     }
     if (p->leads && (m->current.number == 0 || p->lead != LEAD_OWN)) {
         m->lead_uid = p->c->uidnext;
@@ -487,10 +491,17 @@ static void change_rows(struct apply *a, struct page *p)
     for (uint32_t i = 0; i < p->removal_count; i++) {
         apply_message_unmark(a, p->m, p->g, p->removals[i], p->cursor->slot,
                              p->leads && !p->new_home, hold);
+        if (p->repairs && !p->leads) { /* the home has this held message again, with a new UID */
+            apply_message_release(a, p->m, p->removals[i]);
+        }
+    }
+    bool unread = p->c->reads_back && p->g == &p->m->current;
+    if (!unread && p->c->n_messages > 0) {
+        p->cursor->scrubbed_ms = 0;
     }
     for (size_t i = 0; i < p->c->n_messages && p->c->messages[i]->uid <= p->last; i++) {
         const Mq__Message *c = p->c->messages[i];
-        apply_message_upsert(a, p->m, p->g, p->cursor->slot, p->leads, c);
+        apply_message_upsert(a, p->m, p->g, p->cursor->slot, p->leads, unread, c);
         if (c->uid >= p->g->uidnext) {
             p->g->uidnext = c->uid < UINT32_MAX ? c->uid + 1 : UINT32_MAX;
         }
@@ -517,7 +528,7 @@ static void recount_cursors(struct mailbox_row *m)
         c->messages = c->sole_messages = brought ? m->current.messages : 0;
         c->bytes = c->sole_bytes = brought ? m->current.bytes : 0;
         c->diverged = c->deleted = c->missing_ms = c->mark_messages = 0;
-        c->mark_uid = 0;
+        c->mark_uid = c->unread = c->damaged = 0;
         apply_waiting_restart(&c->waiting, c->messages, c->bytes);
         if (!mailbox_cursor_live(m, c)) {
             mailbox_cursor_remove(m, c->slot);

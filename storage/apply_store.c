@@ -338,14 +338,17 @@ void apply_marks_count(struct apply *a, struct mailbox_row *m, const struct gene
         } else if (uid < c->mark_uid) {
             add(&c->mark_messages, 1, in);
         }
+        apply_readback_count(c, uid, &row->proof, in);
     }
     add(&m->held_messages, row->held ? 1 : 0, in);
-    struct cursor_row *sole = sole_of(a, m, row->slots);
+    struct cursor_row *sole = sole_of(a, m, message_sound_slots(row));
     if (sole != NULL) {
         add(&sole->sole_messages, 1, in);
         add(&sole->sole_bytes, row->size, in);
     }
-    if (sole != NULL && !row->held) {
-        apply_waiting_count(&sole->waiting, uid, row->size, in);
+    struct cursor_row *waits =
+        sole == NULL && row->proof.unread != 0 ? cursor_at(m, row->last_slot) : sole;
+    if (waits != NULL && !row->held) {
+        apply_waiting_count(&waits->waiting, uid, row->size, in);
     }
 }

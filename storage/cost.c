@@ -42,6 +42,9 @@ uint32_t command_cost(const Mq__Command *c, size_t size)
         case MQ__COMMAND__BODY_REPORT:
             rows += report_rows(c->report);
             break;
+        case MQ__COMMAND__BODY_READ_BACK:
+            rows += c->read_back->n_messages * CHANGE_ROWS;
+            break;
         case MQ__COMMAND__BODY_DICT:
             rows += c->dict->n_ops * 2 * CHANGE_ROWS; /* the entry and its end */
             break;

@@ -311,8 +311,8 @@ static void scan_messages(struct loss *l, const struct mailbox_row *m, const str
         l->scanned++;
         l->uid = uid;
         query_fail(q, message_row_decode(value, &row));
-        if (q->failed == OK && !row.expunged && (row.slots & slots->here) != 0 &&
-            (row.slots & slots->elsewhere) == 0) {
+        if (q->failed == OK && !row.expunged && (message_sound_slots(&row) & slots->here) != 0 &&
+            (message_sound_slots(&row) & slots->elsewhere) == 0) {
             add_message(l, b, uid, &row);
         }
     }

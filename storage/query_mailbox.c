@@ -41,6 +41,9 @@ static Mq__StoreCursor *make_cursor(struct query *q, const struct mailbox_row *m
     c->diverged = row->diverged;
     c->deleted = row->deleted;
     c->missing_ms = row->missing_ms;
+    c->unread_uid = row->unread > 0 ? row->unread_uid : 0;
+    c->damaged = row->damaged;
+    c->scrubbed_ms = row->scrubbed_ms;
     return c;
 }
 
@@ -289,6 +292,17 @@ static void fill_keywords(struct query *q, const struct message_row *row, Mq__Me
     }
 }
 
+static char **list_stores(struct query *q, const struct names *n, unsigned slots, size_t *out_n)
+{
+    char **stores = slots == 0 ? NULL : query_alloc(q, SLOTS_MAX * sizeof(*stores));
+    for (unsigned slot = 0; stores != NULL && slot < SLOTS_MAX; slot++) {
+        if ((slots & (1u << slot)) != 0 && n->of_slot[slot] != NULL) {
+            stores[(*out_n)++] = n->of_slot[slot];
+        }
+    }
+    return stores;
+}
+
 static Mq__MessageRow *make_message(struct query *q, uint32_t uid, const struct message_row *row,
                                     const struct names *n)
 {
@@ -305,32 +319,38 @@ static Mq__MessageRow *make_message(struct query *q, uint32_t uid, const struct 
     m->flags = row->flags;
     m->internal_date = row->date;
     m->size = row->size;
-    m->body_hash = query_data(q, row->hash);
+    r->disputed = message_disputed(row);
+    m->body_hash =
+        query_data(q, r->disputed ? (struct bytes){row->hash.data, HASH_BYTES} : row->hash);
     fill_keywords(q, row, m);
     r->message = m;
     r->change = row->change;
     r->expunged = row->expunged;
-    unsigned slots = row->expunged ? 1u << row->last_slot : row->slots;
-    r->stores = query_alloc(q, SLOTS_MAX * sizeof(*r->stores));
-    for (unsigned slot = 0; r->stores != NULL && slot < SLOTS_MAX; slot++) {
-        if ((slots & (1u << slot)) != 0 && n->of_slot[slot] != NULL) {
-            r->stores[r->n_stores++] = n->of_slot[slot];
-        }
-    }
+    r->stores = list_stores(q, n, row->expunged ? 1u << row->last_slot : row->slots, &r->n_stores);
+    r->damaged = list_stores(q, n, row->proof.damaged, &r->n_damaged);
     return q->failed == OK ? r : NULL;
 }
 
-/* See QueryMessages.surplus. */
-static bool is_surplus(const struct mailbox_row *m, const struct names *n, const char *store,
-                       uint32_t uid, const struct message_row *row)
+/* store: empty stands for all messages. */
+static bool is_among(const struct names *n, unsigned slots, const char *store)
 {
-    bool has = false;
+    bool has = store[0] == '\0';
     for (unsigned slot = 0; slot < SLOTS_MAX; slot++) {
-        has = has || ((row->slots & (1u << slot)) != 0 && n->of_slot[slot] != NULL &&
+        has = has || ((slots & (1u << slot)) != 0 && n->of_slot[slot] != NULL &&
                       strcmp(n->of_slot[slot], store) == 0);
     }
+    return has;
+}
+
+/* See the fields of QueryMessages. */
+static bool is_asked_for(const Mq__QueryMessages *c, const struct mailbox_row *m,
+                         const struct names *n, uint32_t uid, const struct message_row *row)
+{
     bool unreported = !row->held && uid >= m->lead_uid && (row->slots & (1u << m->lead_slot)) == 0;
-    return has && (row->expunged || unreported);
+    return (!row->expunged || c->expunged) &&
+           (row->expunged ? (uint64_t)row->date / 1000 : row->added_s) >= c->changed_ms / 1000 &&
+           is_among(n, row->expunged || unreported ? row->slots : 0, c->surplus) &&
+           is_among(n, row->proof.unread, c->unread) && is_among(n, row->proof.damaged, c->damaged);
 }
 
 enum status query_messages(struct query *q, const Mq__QueryMessages *c)
@@ -363,9 +383,7 @@ enum status query_messages(struct query *q, const Mq__QueryMessages *c)
          s = env_cursor_next(rows, &key, &value)) {
         query_fail(q, message_row_decode(value, &row));
         uint32_t uid = get_be32(key.data + 4);
-        if (q->failed != OK || (row.expunged && !c->expunged) ||
-            (row.expunged ? (uint64_t)row.date / 1000 : row.added_s) < c->changed_ms / 1000 ||
-            (c->surplus[0] != '\0' && !is_surplus(&m, &names, c->surplus, uid, &row))) {
+        if (q->failed != OK || !is_asked_for(c, &m, &names, uid, &row)) {
             continue;
         }
         if (!query_room(q, q->result.n_messages, limit)) {

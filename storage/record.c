@@ -368,8 +368,15 @@ size_t message_row_encode(const struct message_row *r, uint8_t *out)
     wbytes(&p, r->guid.data, r->guid.size);
     wbytes(&p, r->hash.data, r->hash.size);
     wbytes(&p, r->keywords.data, r->keywords.size);
-    if (r->others != 0) {
+    bool proves = (r->proof.unread | r->proof.read | r->proof.damaged) != 0 || r->proof.agreed;
+    if (r->others != 0 || proves) {
         w16(&p, r->others);
+    }
+    if (proves) {
+        w16(&p, r->proof.unread);
+        w16(&p, r->proof.read);
+        w16(&p, r->proof.damaged);
+        w8(&p, r->proof.agreed);
     }
     return (size_t)(p.at - out);
 }
@@ -405,6 +412,14 @@ enum status message_row_decode(struct bytes b, struct message_row *out_r)
     out_r->hash = rbytes(&e, hash);
     out_r->keywords = read_keywords(&e, out_r->keyword_count);
     out_r->others = e.left > 0 ? r16(&e) : 0;
+    out_r->proof = (struct proof){0};
+    if (e.left > 0) {
+        out_r->proof.unread = r16(&e);
+        out_r->proof.read = r16(&e);
+        out_r->proof.damaged = r16(&e);
+        out_r->proof.agreed = r8(&e) != 0;
+    }
+    e.bad |= hash % HASH_BYTES != 0 || hash > 2 * HASH_BYTES;
     return kind < 1 || kind > 3 ? STATUS_CORRUPT : whole(&e);
 }
 
@@ -649,6 +664,10 @@ static void write_cursor(struct pen *p, const struct cursor_row *c)
     w64(p, c->mark_ms);
     w64(p, c->mark_messages);
     write_waiting(p, &c->waiting);
+    w32(p, c->unread);
+    w32(p, c->unread_uid);
+    w32(p, c->damaged);
+    w64(p, c->scrubbed_ms);
 }
 
 static void read_cursor(struct eye *e, struct cursor_row *c)
@@ -678,6 +697,10 @@ static void read_cursor(struct eye *e, struct cursor_row *c)
     c->mark_ms = r64(e);
     c->mark_messages = r64(e);
     read_waiting(e, &c->waiting);
+    c->unread = r32(e);
+    c->unread_uid = r32(e);
+    c->damaged = r32(e);
+    c->scrubbed_ms = r64(e);
     if (c->slot >= SLOTS_MAX) {
         e->bad = true;
     }

@@ -81,7 +81,7 @@ extern const char *const table_names[TABLE_COUNT];
 #define MAILBOX_NAME_BYTES_MAX 1000u
 #define MAILBOX_GUID_BYTES     16u
 #define GUID_BYTES_MAX         64u
-#define HASH_BYTES_MAX         64u
+#define HASH_BYTES             16u
 #define UID_MAX                (UINT32_MAX - 1)    /* UIDNEXT is one more */
 #define MESSAGE_SIZE_MAX       (UINT64_C(1) << 40) /* also of a message in a queue */
 #define MAILBOX_SIZE_MAX       (UINT64_C(1) << 56) /* sum of its messages */
@@ -307,6 +307,9 @@ struct cursor_row {
     uint32_t mark_uid;
     uint64_t mark_ms, mark_messages;
     struct waiting waiting;
+    /* See apply_readback.c. No unread message lies below unread_uid. */
+    uint32_t unread, unread_uid, damaged;
+    uint64_t scrubbed_ms; /* the store has read all its messages since then; 0: never */
 };
 struct mailbox_row {
     uint32_t owner;
@@ -330,6 +333,13 @@ struct mailbox_row {
     struct cursor_row cursors[SLOTS_MAX];
     char name[MAILBOX_NAME_BYTES_MAX];
 };
+/* What the stores have read of a message (apply_readback.c). Each mask is a part of its `slots`. */
+struct proof {
+    uint16_t unread;  /* must still read it */
+    uint16_t read;    /* have last read the first hash */
+    uint16_t damaged; /* have last read something else, or nothing */
+    bool agreed;      /* two stores have once read the first hash */
+};
 struct message_row {
     bool expunged;
     bool held;         /* live, but the store that led the mailbox has lost it */
@@ -345,7 +355,8 @@ struct message_row {
     int64_t date; /* expunged: replicated time of it */
     uint64_t size;
     struct bytes guid;
-    struct bytes hash;
+    struct bytes hash; /* none, one, or two while the stores disagree */
+    struct proof proof;
     struct bytes keywords; /* length byte and text, keyword_count times */
 };
 struct session_row {
@@ -446,6 +457,16 @@ static inline bool mailbox_cursor_live(const struct mailbox_row *m, const struct
 static inline bool message_uid_used(const struct message_row *m, uint8_t slot)
 {
     return ((m->slots | m->others) & (1u << slot)) != 0;
+}
+/* The stores that count as having the message. If it is damaged in all, the last reporter does. */
+static inline uint16_t message_sound_slots(const struct message_row *m)
+{
+    uint16_t sound = (uint16_t)(m->slots & ~m->proof.damaged);
+    return sound != 0 ? sound : (uint16_t)(m->slots & (1u << m->last_slot));
+}
+static inline bool message_disputed(const struct message_row *m)
+{
+    return m->hash.size > HASH_BYTES;
 }
 /* The next report of this store must compare everything. */
 static inline void cursor_restart(struct cursor_row *c)

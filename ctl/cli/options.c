@@ -72,6 +72,8 @@ const struct option_row option_rows[] = {
     ROW("folder", 0, false, OPTION_TEXT, folder, "NAME", "only this folder, with / between levels"),
     ROW("moved", 0, false, OPTION_YES, moved, NULL,
         "also mail that lies in another folder now; it is then in both"),
+    ROW("good", 0, false, OPTION_TEXT, good, "STORE",
+        "where two stores have different texts of a message, this one is right"),
     ROW("nagios", 0, false, OPTION_YES, nagios, NULL,
         "print one line, and use the exit codes 0 to 3 of a Nagios check"),
     ROW("watch", 0, false, OPTION_YES, watch, NULL, "look again and again, and print each look"),

@@ -8,6 +8,7 @@
 
 #include "ctl/client/round.h"
 #include "ctl/model/rpo.h"
+#include "proto/record_age.h"
 
 #define ASK_MS_MAX 3000u /* a round over all nodes */
 
@@ -272,6 +273,24 @@ static void survival_show(const struct cluster_view *v, struct screen *s)
     }
 }
 
+/* Only the feeds that copy mail read it back. */
+static void read_back_show(const struct cluster_view *v, struct screen *s)
+{
+    char span[SPAN_TEXT_SIZE];
+    uint64_t since_ms = UINT64_MAX;
+    for (size_t i = 0; i < v->said->n_feeds; i++) {
+        const Mq__FeedStatus *f = v->said->feeds[i]->status;
+        since_ms = f->copy_to[0] != '\0' && f->scrubbed_ms < since_ms ? f->scrubbed_ms : since_ms;
+    }
+    screen_set(s, "read_back_since", json_time(since_ms != UINT64_MAX ? since_ms : 0));
+    if (since_ms == 0) {
+        screen_line(s, "New mail is read back at both sites. Some old mail has not been read yet");
+    } else if (since_ms != UINT64_MAX) {
+        screen_line(s, "All copied mail was read back at both sites within the last %s",
+                    span_format(record_ms_since(v->said, since_ms), span));
+    }
+}
+
 enum severity status_brief(const struct cluster_view *v, struct screen *s)
 {
     s->severity = status_findings(v, s);
@@ -368,6 +387,7 @@ static void show_verdict(const struct cluster_view *v, struct screen *s)
     source_format(v, up, led, source, sizeof(source));
     summary_show(v, source, s);
     survival_show(v, s);
+    read_back_show(v, s);
     next_show(s);
     if (s->severity > SEVERITY_BLUE) {
         screen_line(s, "%s", source);

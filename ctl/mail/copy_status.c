@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "ctl/cli/commands.h"
 #include "ctl/mail/home.h"
 #include "ctl/cluster/status.h"
@@ -22,6 +23,7 @@ static const struct column columns[] = {{"STORE", "store", AS_IS},
                                         {"AS OF", "age_seconds", AS_SPAN},
                                         {"RATE", NULL, AS_IS},
                                         {"ETA", "eta_seconds", AS_SPAN},
+                                        {"READ BACK", "read_back_seconds", AS_SPAN},
                                         {0}};
 
 /* Many small messages take longer than their bytes say, so the lower share counts. */
@@ -51,7 +53,7 @@ static void show_store(const Mq__StatusView *v, const struct store_sums *sums,
     struct record_age age = record_age_of(v, f->store, all.complete_ms);
     bool waits = all.waiting_messages > 0;
     bool old = age.state != RECORD_FRESH || (all.messages > 0 && copy_is_old(v, sums, f->copy_to));
-    screen_row(s, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:o}", "store",
+    screen_row(s, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:o, s:o}", "store",
                             json_text(f->store), "to", json_text_or_null(f->copy_to), "bytes",
                             json_count(all.bytes), "messages_left",
                             json_count_or_null(waits || !old, all.waiting_messages), "bytes_left",
@@ -59,7 +61,8 @@ static void show_store(const Mq__StatusView *v, const struct store_sums *sums,
                             json_seconds(waits, record_ms_since(v, all.waiting_ms)), "age_seconds",
                             json_seconds(age.known, age.ms), "old", old, "bytes_per_second",
                             json_count(rate.bytes_per_s), "eta_seconds",
-                            json_seconds(rate.eta_known, rate.eta_ms)));
+                            json_seconds(rate.eta_known, rate.eta_ms), "read_back_seconds",
+                            json_seconds(f->scrubbed_ms != 0, record_ms_since(v, f->scrubbed_ms))));
     screen_cell(s, "COPIES TO", "%s", f->copy_to[0] != '\0' ? f->copy_to : "off");
     screen_cell(s, "DONE", old && !waits ? "?" : "%" PRIu64 "%%", done_percent(&all));
     screen_cell(s, "MESSAGES LEFT", "%s", COUNT_IF_KNOWN(all.waiting_messages, old));
@@ -70,19 +73,38 @@ static void show_store(const Mq__StatusView *v, const struct store_sums *sums,
     }
 }
 
+struct listing {
+    struct ctl *c;
+    struct screen *s;
+};
+
+static enum status show_progress(struct listing *l, const Mq__Home *h)
+{
+    char span[SPAN_TEXT_SIZE];
+    struct subject u;
+    uint64_t left = 0;
+    enum status status = home_look(l->c, h->user, &u);
+    for (unsigned i = 0; i < u.stores; i++) {
+        left += u.messages - u.of[i].messages;
+    }
+    screen_note(l->s, "the %s of %s has run for %s. The stores differ in %s",
+                u.undeletes ? "undelete" : words_repair(h->repair), h->user,
+                age_format(clock_wall_ms(&clock_system), h->repair_ms, span),
+                COUNT(left, "message", "messages"));
+    return status;
+}
+
 static enum status show_repair(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
 {
-    struct screen *s = arg;
-    json_t *rows = json_object_get(s->data, "repairs");
+    struct listing *l = arg;
+    json_t *rows = json_object_get(l->s->data, "repairs");
     (void)shard;
-    if (h->repair != 0) {
-        json_array_append_new(rows, json_pack("{s:o, s:s}", "user", json_text(h->user), "kind",
-                                              words_repair(h->repair)));
-        if (json_array_size(rows) <= REPAIRS_SHOWN) {
-            screen_note(s, "copy %s is under way for %s", words_repair(h->repair), h->user);
-        }
+    if (h->repair == REPAIR_NONE) {
+        return OK;
     }
-    return OK;
+    json_array_append_new(
+        rows, json_pack("{s:o, s:s}", "user", json_text(h->user), "kind", words_repair(h->repair)));
+    return json_array_size(rows) <= REPAIRS_SHOWN ? show_progress(l, h) : OK;
 }
 
 static void show(const struct cluster_view *v, const struct store_sums *sums, struct screen *s)
@@ -111,7 +133,7 @@ enum status run_copy_status(struct ctl *c)
     screen_set(s, "repairs", json_array());
     enum status status = status_fetch(c, STATUS_EXPLAIN_NOTHING);
     status = status == OK ? store_sums_fetch(c, false, &sums) : status;
-    status = status == OK ? homes_each(c, NULL, show_repair, s) : status;
+    status = status == OK ? homes_each(c, NULL, show_repair, &(struct listing){c, s}) : status;
     if (status == OK) {
         show(c->view, &sums, s);
         s->code = s->severity >= SEVERITY_YELLOW ? EXIT_DEGRADED : EXIT_HEALTHY;

@@ -101,8 +101,7 @@ enum status run_held_list(struct ctl *c)
         screen_note(h.s,
                     "if the mail is still on the disk, repair the mail server: it is reported "
                     "again by itself");
-        screen_note(h.s,
-                    "if it is lost there, and should not be: clusterctl copy restore USER --plan");
+        screen_note(h.s, "if it is lost there, and should not be: clusterctl repair USER --plan");
         screen_note(h.s, "if it was deleted on purpose: clusterctl held release USER --plan");
     }
     buffer_deinit(&h.list);

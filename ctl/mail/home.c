@@ -9,6 +9,7 @@
 #include "ctl/cli/commands.h"
 #include "ctl/client/page.h"
 #include "ctl/mail/store_age.h"
+#include "proto/undelete.h"
 #include "proto/words.h"
 
 static struct holding *holding_of(struct subject *u, const char *store)
@@ -39,7 +40,8 @@ static void take_mailbox(struct subject *u, const Mq__Mailbox *m)
             return;
         }
         s->mailboxes++;
-        s->messages += c->messages;
+        s->messages += c->messages - c->damaged;
+        u->damaged += c->damaged;
         s->diverged += c->diverged;
         s->stranded += c->sole_messages + c->diverged;
         if (c->missing_ms != 0 && (s->missing_ms == 0 || c->missing_ms < s->missing_ms)) {
@@ -56,6 +58,7 @@ static void take_home(struct subject *u, const Mq__Home *h)
         u->generation = h->generation;
         u->since_ms = h->since_ms;
         u->repair = h->repair;
+        u->undeletes = h->repair != REPAIR_NONE && undelete_decode(h->undelete).since_ms != 0;
     }
 }
 
@@ -156,7 +159,7 @@ enum status run_home_show(struct ctl *c)
                          "any mail",
                    u.user, u.home);
     if (u.repair != 0) {
-        screen_line(s, "clusterctl copy %s is under way for this user", words_repair(u.repair));
+        screen_line(s, "a %s is under way for this user", words_repair(u.repair));
         screen_note(s, "to stop it: clusterctl home set %s --to %s --plan",
                     text_word(u.user, "USER"), text_word(u.home, "STORE"));
     }

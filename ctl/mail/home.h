@@ -12,8 +12,8 @@ struct store_ages;
 /* What one store has of a user, over all mailboxes that the record has. */
 struct holding {
     char store[NAME_SIZE];
-    uint64_t mailboxes, messages, diverged;
-    uint64_t stranded;   /* no other site has them */
+    uint64_t mailboxes, messages, diverged; /* messages: without the damaged ones */
+    uint64_t stranded;                      /* no other site has them */
     uint64_t missing_ms; /* since when it lacks messages; 0: it lacks none in its mailboxes */
 };
 
@@ -22,7 +22,8 @@ struct subject {
     char home[NAME_SIZE], next[NAME_SIZE]; /* empty: none */
     uint64_t generation, since_ms;
     uint32_t repair; /* enum repair */
-    uint64_t mailboxes, messages, held;
+    bool undeletes;  /* that is what the repair is for */
+    uint64_t mailboxes, messages, held, damaged;
     struct holding of[STORES_SHOWN];
     unsigned stores;
 };

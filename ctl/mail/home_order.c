@@ -1,5 +1,5 @@
-/* The commands that give the feeds an order for some users: clusterctl home set, store rejoin, and
- * copy repair, restore and seed. All have the same steps:
+/* The commands that give the feeds an order for some users: clusterctl home set, repair and
+ * copy seed. All have the same steps:
  *
  *   choose the users -> look at each in the record -> show the plan with a hash, or submit HomeSet
  *
@@ -11,11 +11,12 @@
 
 #include "base/suggestion.h"
 #include "base/text.h"
+#include "ctl/client/page.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
 #include "ctl/mail/mailbox.h"
 #include "ctl/mail/store_age.h"
-#include "proto/states.h"
+#include "proto/words.h"
 
 #define USERS_SHOWN 20u /* of more, `home set` shows those who would leave mail behind */
 
@@ -32,10 +33,12 @@ struct move {
         char *name;
         char home[NAME_SIZE]; /* of a repair; empty: this user needs none */
         uint64_t generation;
+        uint64_t disputed; /* messages, for which --good decides */
     } * users;
     unsigned users_n;
     uint64_t lacks, messages;
-    unsigned stay; /* users for whom nothing changes */
+    unsigned emptied; /* users whose INBOX at home is gone */
+    unsigned stay;    /* users for whom nothing changes */
     struct store_ages ages;
     json_t *stores; /* the keys are the stores that the counts rest on; true: users leave it */
     bool old;       /* some count is not known now */
@@ -53,17 +56,64 @@ static enum status add_user(struct move *m, const char *name)
     return OK;
 }
 
-/* A store is restored or left as a home, and repaired or seeded as a copy. */
-static bool store_is_copy(const struct move *m)
-{
-    return m->store != NULL && (m->repair == REPAIR_REJOIN || m->repair == REPAIR_SEED);
-}
-
+/* A store is left as a home, seeded as a copy, and repaired as both. */
 static enum status add_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
 {
     struct move *m = arg;
     (void)shard;
-    return (strcmp(h->store, m->store) == 0) != store_is_copy(m) ? add_user(m, h->user) : OK;
+    bool home = strcmp(h->store, m->store) == 0;
+    return m->repair == REPAIR_RESTORE || home == (m->repair == REPAIR_NONE) ? add_user(m, h->user)
+                                                                             : OK;
+}
+
+/* ---- messages on whose text the stores disagree ---- */
+
+/* Counts them in one mailbox. decides: also tells the record that --good is right. */
+static enum status each_dispute_in(struct move *m, struct mover *u, const Mq__Mailbox *box,
+                                   char *store, bool decides)
+{
+    Mq__QueryMessages asked = MQ__QUERY_MESSAGES__INIT;
+    Mq__Query query = QUERY_OF(MESSAGES, messages, &asked);
+    Mq__MessageRead row = MQ__MESSAGE_READ__INIT, *rows = &row;
+    Mq__ReadBack body = MQ__READ_BACK__INIT;
+    Mq__Command command = COMMAND_OF(READ_BACK, read_back, &body);
+    struct pages p = {.c = m->c, .user = u->name, .query = &query};
+    asked.user = body.user = u->name;
+    asked.mailbox = body.mailbox = box->guid;
+    asked.damaged = store;
+    body.store = (char *)(uintptr_t)m->c->arguments.options.good;
+    body.uidvalidity = box->uidvalidity;
+    body.messages = &rows;
+    body.n_messages = 1;
+    body.decides = true;
+    while (pages_next(&p)) {
+        for (size_t i = 0; i < p.page->n_messages && p.status == OK; i++) {
+            bool disputed = p.page->messages[i]->disputed;
+            row.uid = p.page->messages[i]->message->uid;
+            u->disputed += disputed;
+            p.status = disputed && decides ? ctl_submit(m->c, u->name, 0, &command) : OK;
+        }
+    }
+    return pages_end(&p);
+}
+
+static enum status each_dispute(struct move *m, struct mover *u, bool decides)
+{
+    Mq__QueryMailboxes asked = MQ__QUERY_MAILBOXES__INIT;
+    Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &asked);
+    struct pages p = {.c = m->c, .user = u->name, .query = &query};
+    asked.user = u->name;
+    while (pages_next(&p)) {
+        for (size_t i = 0; i < p.page->n_mailboxes; i++) {
+            const Mq__Mailbox *box = p.page->mailboxes[i];
+            for (size_t k = 0; k < box->n_stores && p.status == OK; k++) {
+                p.status = box->stores[k]->damaged == 0
+                               ? OK
+                               : each_dispute_in(m, u, box, box->stores[k]->store, decides);
+            }
+        }
+    }
+    return pages_end(&p);
 }
 
 /* ---- the plan ---- */
@@ -127,36 +177,55 @@ static struct holding copy_of(const struct move *m)
             best = u->of[k];
         }
     }
-    return store_is_copy(m) ? home_holding(u, m->store) : best;
+    return m->store != NULL && strcmp(m->store, u->home) != 0 ? home_holding(u, m->store) : best;
 }
 
 /* Why a user cannot be repaired; NULL: there is no such reason. */
-static const char *obstacle(const struct move *m, const struct holding *copy)
+static const char *obstacle(const struct move *m, const struct holding *copy, uint64_t disputed)
 {
     const struct subject *u = &m->user;
+    const char *good = m->c->arguments.options.good;
     if (u->home[0] == '\0' || u->next[0] != '\0') {
         return "the user has no home, or is getting another one";
     }
     if (copy->mailboxes == 0) {
         return "the user has no copy";
     }
-    if (m->repair != REPAIR_RESTORE && u->held > 0) {
-        return "deletions are held. First use clusterctl copy restore or held release";
+    if (u->undeletes) {
+        return "an undelete is under way. Wait until clusterctl copy status no longer shows it";
     }
-    if (m->repair == REPAIR_SEED && u->generation > 1) {
-        return "the copy may have been the home once. Use clusterctl copy repair";
+    if (disputed > 0 && (good == NULL || home_holding(u, good).mailboxes == 0)) {
+        return "the stores have different texts of a message. Name the right one: --good STORE";
+    }
+    if (m->repair == REPAIR_SEED && (u->generation > 1 || u->held > 0)) {
+        return "the copy may have mail that the home has lost. Use clusterctl repair";
     }
     return NULL;
+}
+
+/* The record does not follow such a loss. Only the feed of the home knows of it. */
+static bool may_be_emptied(const struct move *m)
+{
+    const Mq__FeedView *view = store_age(&m->ages, m->user.home).feed;
+    const Mq__FeedStatus *feed = view != NULL ? view->status : NULL;
+    bool named = false;
+    for (size_t i = 0; feed != NULL && i < feed->n_problems; i++) {
+        named |= feed->problems[i]->kind == PROBLEM_INBOX_REPLACED &&
+                 strcmp(feed->problems[i]->object, m->user.user) == 0;
+    }
+    return m->repair == REPAIR_RESTORE &&
+           (named || (feed != NULL && feed->more_problems && feed->inboxes_replaced > 0));
 }
 
 static void plan_repair(struct move *m, unsigned i)
 {
     const struct subject *u = &m->user;
     const struct holding copy = copy_of(m);
-    const char *why_not = obstacle(m, &copy);
+    const char *why_not = obstacle(m, &copy, m->users[i].disputed);
+    bool emptied = may_be_emptied(m);
     uint64_t lacks = u->messages - copy.messages;
-    uint64_t messages = m->repair == REPAIR_RESTORE ? copy.messages : copy.stranded;
-    bool needless = store_is_copy(m) && (copy.mailboxes == 0 || messages + lacks == 0);
+    uint64_t messages = emptied ? copy.messages : copy.stranded;
+    bool needless = m->store != NULL && (copy.mailboxes == 0 || messages + lacks == 0);
     bool old = copy.mailboxes > 0 && rests_on(m, copy.store);
     m->known = m->known || copy.mailboxes > 0;
     if (why_not != NULL && !needless) {
@@ -170,15 +239,21 @@ static void plan_repair(struct move *m, unsigned i)
     m->users[i].generation = u->generation;
     m->messages += messages;
     m->lacks += lacks;
-    if (messages > 0) { /* new mail must not change the hash */
+    m->emptied += emptied;
+    if (messages + m->users[i].disputed > 0) { /* new mail must not change the hash */
         plan_add_text(m->plan, u->user);
         plan_add_number(m->plan, u->generation);
-        plan_add_number(m->plan, m->repair == REPAIR_SEED ? messages : 0);
+        plan_add_number(m->plan, m->repair == REPAIR_SEED ? messages : m->users[i].disputed);
     }
     if (i - m->stay < USERS_SHOWN) {
-        screen_line(m->plan->s, "  %s: home %s. The copy in %s has %s%s, and lacks %s", u->user,
-                    u->home, copy.store, COUNT(messages, "message", "messages"),
-                    m->repair == REPAIR_RESTORE ? "" : " of its own", COUNT_IF_KNOWN(lacks, old));
+        screen_line(m->plan->s, "  %s: the home %s lacks %s%s, and the copy in %s lacks %s",
+                    u->user, u->home, emptied ? "up to " : "",
+                    COUNT(messages, "message", "messages"), copy.store, COUNT_IF_KNOWN(lacks, old));
+    }
+    if (m->users[i].disputed > 0) {
+        screen_line(m->plan->s, "  %s: the text in %s replaces the other one of %s", u->user,
+                    m->c->arguments.options.good,
+                    COUNT(m->users[i].disputed, "message", "messages"));
     }
     json_array_append_new(
         m->rows,
@@ -186,26 +261,14 @@ static void plan_repair(struct move *m, unsigned i)
                   "messages", json_count(messages), "messages_missing", json_count(lacks)));
 }
 
-static const struct {
-    const char *command, *message, *messages, *note;
-} repairs[] = {
-    [REPAIR_REJOIN] = {"repair", "is only in the copy, and goes to the home",
-                       "are only in the copy, and go to the home",
-                       "mail that a user has deleted at home stays deleted"},
-    [REPAIR_RESTORE] = {"restore", "is in the copy. The home gets it back if it has lost it",
-                        "are in the copy. The home gets back those that it has lost",
-                        "new mail at home stays, and deliveries may go on"},
-    [REPAIR_SEED] = {"seed", "is only in the seed, and is deleted there",
-                     "are only in the seed, and are deleted there",
-                     "to bring them home instead: clusterctl copy repair"},
-};
-
 /* prefix: what stands before the summary. */
 static void repair_summary(const struct move *m, const char *prefix)
 {
-    screen_summary(m->plan->s, "%s%s of %s %s", prefix, COUNT(m->messages, "message", "messages"),
-                   COUNT(m->users_n - m->stay, "user", "users"),
-                   m->messages == 1 ? repairs[m->repair].message : repairs[m->repair].messages);
+    screen_summary(m->plan->s,
+                   m->repair == REPAIR_SEED ? "%sfor %s the seed gives up %s, and gets %s"
+                                            : "%sfor %s the home gets %s, and the copy gets %s",
+                   prefix, COUNT(m->users_n - m->stay, "user", "users"),
+                   COUNT(m->messages, "message", "messages"), COUNT_IF_KNOWN(m->lacks, m->old));
 }
 
 /* In a planned move Dovecot runs, and only takes no logins and deliveries. So this only warns. */
@@ -220,7 +283,7 @@ static void warn_of_living_home(const struct record_age *age, const char *store,
                 text_name(store, names[1]));
     text_format(hint, sizeof(hint),
                 "end logins and deliveries there, and wait for a plan with a later report. After "
-                "the move, clusterctl store rejoin %s --plan brings home what stayed behind",
+                "the move, clusterctl repair %s --plan brings home what stayed behind",
                 text_word(store, "STORE"));
     screen_message(s, "OLD_HOST_RUNS", SEVERITY_YELLOW, store, text, hint);
 }
@@ -233,7 +296,7 @@ static uint64_t show_ages(struct move *m, struct screen *s)
     const char *store;
     json_t *left;
     uint64_t ms = 0;
-    if (store_is_copy(m)) {
+    if (m->store != NULL && m->repair != REPAIR_NONE) {
         screen_set(s, "reported_up_to",
                    json_time(store_sums_of(&m->ages.sums, m->store).complete_ms));
         json_object_set_new(m->stores, m->store, json_false());
@@ -255,11 +318,7 @@ static enum status describe_repair(struct move *m, struct screen *s)
     if (!m->known) {
         return ctl_refuse(
             m->c, STATUS_NOT_FOUND,
-            store_is_copy(m)
-                ? "no user with another home has mail in this store. clusterctl store list "
-                  "names the stores, and clusterctl home set names another home"
-                : "none of these users has a copy. clusterctl home list names the users of each "
-                  "store");
+            "none of these users has a copy. clusterctl home list names the users of each store");
     }
     (void)show_ages(m, s);
     screen_set(s, "messages", json_count(m->messages));
@@ -269,10 +328,19 @@ static enum status describe_repair(struct move *m, struct screen *s)
         screen_summary(s,
                        m->old ? "the record knows of nothing to %s, but its facts are old"
                               : "there is nothing to %s",
-                       repairs[m->repair].command);
-    } else {
-        repair_summary(m, "");
-        screen_note(s, "%s", repairs[m->repair].note);
+                       words_repair(m->repair));
+        return OK;
+    }
+    repair_summary(m, "");
+    screen_note(s, m->repair == REPAIR_SEED
+                       ? "to bring the mail of the seed home instead: clusterctl repair"
+                       : "deliveries may go on. Mail that a user has deleted stays deleted: "
+                         "clusterctl undelete brings that back");
+    if (m->emptied > 0) {
+        screen_note(s,
+                    "the INBOX of %s may be gone at home, and all mail of the copy comes back. Do "
+                    "not repair a name that a new person has got: see docs/copying.md",
+                    COUNT(m->emptied, "user", "users"));
     }
     return OK;
 }
@@ -321,21 +389,30 @@ static enum status make(struct plan *p, void *arg)
     struct move *m = arg;
     struct ctl *c = m->c;
     enum status s = store_ages_fetch(c, false, &m->ages);
+    if (s == OK && m->repair == REPAIR_RESTORE && c->arguments.args_n == 1 &&
+        store_sums_have(&m->ages.sums, c->arguments.args[0])) {
+        m->store = c->arguments.args[0];
+    }
     s = s == OK ? check_store(m, m->store) : s;
+    s = s == OK ? check_store(m, c->arguments.options.good) : s;
     s = s == OK ? check_store(m, m->to) : s;
     m->plan = p;
     m->rows = json_array();
     screen_set(p->s, "users", m->rows);
     plan_add_text(p, m->to != NULL ? m->to : p->name);
+    plan_add_text(p, c->arguments.options.good != NULL ? c->arguments.options.good : "");
     for (unsigned i = 0; s == OK && m->store == NULL && i < c->arguments.args_n; i++) {
         s = add_user(m, c->arguments.args[i]);
         plan_add_text(p, c->arguments.args[i]);
     }
     if (s == OK && m->store != NULL) {
-        s = homes_each(c, store_is_copy(m) ? NULL : m->store, add_home, m);
+        s = homes_each(c, m->repair != REPAIR_NONE ? NULL : m->store, add_home, m);
     }
     for (unsigned i = 0; s == OK && i < m->users_n; i++) {
         s = home_look(c, m->users[i].name, &m->user);
+        if (s == OK && m->repair != REPAIR_NONE && m->user.damaged > 0) {
+            s = each_dispute(m, &m->users[i], false);
+        }
         if (s == OK) {
             (m->repair != REPAIR_NONE ? plan_repair : plan_user)(m, i);
         }
@@ -357,7 +434,8 @@ static enum status submit(struct move *m, unsigned i)
     body.old_host = (char *)(uintptr_t)(o->old_host != NULL ? o->old_host : "");
     body.reason = (char *)(uintptr_t)o->reason;
     ctl_doing(m->c, "user %.100s to store %.100s, after %u others", body.user, body.store, i);
-    enum status s = ctl_submit(m->c, body.user, 0, &command);
+    enum status s = m->users[i].disputed > 0 ? each_dispute(m, &m->users[i], true) : OK;
+    s = s == OK ? ctl_submit(m->c, body.user, 0, &command) : s;
     return s == OK && m->repair != REPAIR_NONE ? mailbox_touch(m->c, body.user, "") : s;
 }
 
@@ -401,40 +479,26 @@ static enum status run(struct ctl *c, enum repair repair, const char *store, con
     return s;
 }
 
-static enum status run_for_users(struct ctl *c, enum repair repair, const char *kind)
+enum status run_home_set(struct ctl *c)
 {
     const char *store = c->arguments.options.store;
+    c->hint = "switch off the mail server of the old home, and say how: --old-host-is-off TEXT";
+    if (c->arguments.options.to == NULL) {
+        return ctl_refuse(c, STATUS_INVALID, "name the new home: --to STORE");
+    }
     if ((c->arguments.args_n == 0) == (store == NULL)) {
         return ctl_refuse(c, STATUS_INVALID,
                           "name either users, or --store STORE for all of a store");
     }
-    return run(c, repair, store, kind);
+    return run(c, REPAIR_NONE, store, "home_set");
 }
 
-enum status run_home_set(struct ctl *c)
+enum status run_repair(struct ctl *c)
 {
-    c->hint = "switch off the mail server of the old home, and say how: --old-host-is-off TEXT";
-    return c->arguments.options.to == NULL
-               ? ctl_refuse(c, STATUS_INVALID, "name the new home: --to STORE")
-               : run_for_users(c, REPAIR_NONE, "home_set");
-}
-
-enum status run_copy_repair(struct ctl *c)
-{
-    return run_for_users(c, REPAIR_REJOIN, "copy_repair");
-}
-
-enum status run_copy_restore(struct ctl *c)
-{
-    return run_for_users(c, REPAIR_RESTORE, "copy_restore");
+    return run(c, REPAIR_RESTORE, NULL, "repair");
 }
 
 enum status run_copy_seed(struct ctl *c)
 {
     return run(c, REPAIR_SEED, c->arguments.args[0], "copy_seed");
-}
-
-enum status run_store_rejoin(struct ctl *c)
-{
-    return run(c, REPAIR_REJOIN, c->arguments.args[0], "store_rejoin");
 }

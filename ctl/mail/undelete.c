@@ -287,7 +287,7 @@ static void describe(const struct job *j, struct screen *s)
     if (j->left_out > 0) {
         screen_note(s,
                     "%s nothing, because the INBOX was replaced; -o json lists all. Unless that "
-                    "is a new person under an old name: clusterctl copy restore %s --plan",
+                    "is a new person under an old name: clusterctl repair %s --plan",
                     COUNT(j->left_out, "user gets", "users get"),
                     text_word(j->left_out_user, "USER"));
     }

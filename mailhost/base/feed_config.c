@@ -92,6 +92,9 @@ const struct setting feed_config_table[] = {
                  "public one, which then counts as mail of this user; the same on both hosts"),
     SETTING_DURATION("copy", "retention", FEED, retention_ms, "7d", 1000, 3650ull * 86400000,
                      "mail that was deleted at its home stays in this store for so long"),
+    SETTING_DURATION("copy", "scrub_interval", FEED, scrub_interval_ms, "30d", 1000,
+                     3650ull * 86400000,
+                     "the feed reads all mail of this store again in this time"),
     SETTING_STRING("copy", "kept_directory", FEED, kept_directory, "/var/lib/mailquorum-kept",
                    "where this store keeps deleted mail. Run mailfeed configure after a change"),
     SETTING_BYTES(

@@ -61,7 +61,7 @@ struct feed_config {
     unsigned busy_from_minute, busy_to_minute; /* its parts, of the local day; equal: never */
     struct setting_list important_users;       /* patterns */
     struct setting_list copy_namespaces;       /* PREFIX, or PREFIX=USER */
-    uint64_t retention_ms, reserve_bytes;
+    uint64_t retention_ms, reserve_bytes, scrub_interval_ms;
     char kept_directory[FEED_PATH_MAX]; /* has a Maildir++ USER/mail for each user */
     struct folder_names names;          /* no setting: the feed learns them from Dovecot */
     struct uuid cluster;                /* to which the feed is bound; zero: none yet */

@@ -80,3 +80,21 @@ const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store
     }
     return NULL;
 }
+
+static bool is_among(char *const *stores, size_t n, const char *store)
+{
+    while (n > 0 && strcmp(stores[n - 1], store) != 0) {
+        n--;
+    }
+    return n > 0;
+}
+
+bool user_record_has(const Mq__MessageRow *m, const char *store)
+{
+    return is_among(m->stores, m->n_stores, store);
+}
+
+bool user_record_damaged(const Mq__MessageRow *m, const char *store)
+{
+    return is_among(m->damaged, m->n_damaged, store);
+}

@@ -36,6 +36,9 @@ static void carry_out(struct copier *c, struct copy_user *u, struct schedule_ste
             dsync_start(&c->errand, DSYNC_UNDELETE_HERE, u->name, NULL, NULL) == OK ? u : NULL;
         c->undeleted_ms = u->repair.ordered_ms;
     }
+    if (step.read) {
+        c->read(c, u);
+    }
     if (step.look) {
         c->look(c, u);
     }
@@ -74,6 +77,7 @@ void copier_forget(struct copier *c, struct copy_user *u)
 void copy_user_deinit(struct copy_user *u)
 {
     buffer_deinit(&u->dsync);
+    buffer_deinit(&u->unreadable);
 }
 
 /* ---- repairing ---- */
@@ -153,7 +157,7 @@ static void on_over(struct sender *sender)
     if (r->end >= MAIL_END_FAILED ? u->failures > 0 : r->end == MAIL_END_NOT_KEPT) {
         log_warn("event=copy.failed user=%s failures=%u end=%s why=\"%s\"", u->name, u->failures,
                  words_mail_end(r->end), r->why);
-    } else if (r->end < MAIL_END_FAILED && r->way != MAIL_TO_COPY) {
+    } else if (r->end < MAIL_END_FAILED && r->way > MAIL_REFILL) {
         log_info("event=copy.at_home user=%s mailbox=\"%s\" messages=%llu", u->name,
                  r->mailbox.name,
                  (unsigned long long)(r->way == MAIL_STRANDED ? sender->stranded.uids.n

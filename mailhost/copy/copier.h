@@ -39,6 +39,8 @@ struct copier {
     struct uplink *uplink;
     /* Visit the user soon, and then call copier_looked(). */
     void (*look)(struct copier *c, struct copy_user *u);
+    /* Read the user's mail, and note in u->unreadable what Dovecot cannot read. */
+    void (*read)(struct copier *c, struct copy_user *u);
     /* Makes of the record's name of a mailbox that of this host's Dovecot, in place. */
     void (*name_here)(struct copier *c, char *name);
     void *arg;

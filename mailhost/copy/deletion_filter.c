@@ -26,9 +26,9 @@ void deletion_filter_init(struct deletion_filter *b, const struct deletion_filte
 
 void deletion_filter_deinit(struct deletion_filter *b)
 {
-    struct buffer *const buffers[] = {&b->states, &b->home_tree, &b->copy_tree,
-                                      &b->names,  &b->deleted,   &b->unsubscribed,
-                                      &b->tail,   &b->waiting,   &b->fill};
+    struct buffer *const buffers[] = {&b->states,  &b->home_tree,    &b->copy_tree, &b->names,
+                                      &b->deleted, &b->unsubscribed, &b->tail,      &b->waiting,
+                                      &b->fill,    &b->swapped};
     for (size_t i = 0; i < sizeof(buffers) / sizeof(*buffers); i++) {
         buffer_deinit(buffers[i]);
     }
@@ -232,7 +232,8 @@ static enum status pass_flags(struct deletion_filter *b, const struct dsync_item
     struct bytes value[ITEM_FIELDS];
     memcpy(value, item->value, sizeof(value));
     snprintf(modseq, sizeof(modseq), "%" PRIu64,
-             whole ? b->home_box.modseq : b->copy_box.modseq + 1);
+             whole && b->home_box.modseq > b->copy_box.modseq ? b->home_box.modseq
+                                                              : b->copy_box.modseq + 1);
     value[ITEM_MODSEQ] = bytes_of(modseq);
     if (value[ITEM_FLAGS].size > 0 && value[ITEM_FLAGS].size < sizeof(flags)) {
         memcpy(flags, value[ITEM_FLAGS].data, value[ITEM_FLAGS].size);
@@ -246,8 +247,7 @@ static enum status pass_flags(struct deletion_filter *b, const struct dsync_item
 }
 
 /* Dovecot panics at a GUID that it cannot read. */
-static enum status on_expunge(struct deletion_filter *b, const struct dsync_item *item,
-                              struct buffer *out)
+static enum status on_expunge(struct deletion_filter *b, const struct dsync_item *item)
 {
     struct deletion d = {.mailbox = b->home_box.guid, .uid = (uint32_t)b->last_uid};
     bool named = dsync_uuid(item->value[ITEM_GUID], &d.guid);
@@ -257,7 +257,23 @@ static enum status on_expunge(struct deletion_filter *b, const struct dsync_item
     if (named && b->rules.left_out != NULL && d.uid < b->copy_box.uidnext) {
         b->rules.left_out(b->rules.arg, &d);
     }
-    return b->rules.deletes ? pass(b, item, out) : OK;
+    return OK;
+}
+
+static bool is_unreadable(const struct deletion_filter *b, const struct uuid *mailbox,
+                          const struct dsync_item *change)
+{
+    struct deletion d = {.mailbox = *mailbox};
+    struct bytes type = change->value[ITEM_TYPE], list = b->rules.unreadable;
+    uint64_t uid;
+    bool found = false;
+    if (type.size == 1 && type.data[0] == 's' && dsync_number(change->value[ITEM_UID], &uid)) {
+        d.uid = (uint32_t)uid;
+        for (size_t at = 0; at + sizeof(d) <= list.size; at += sizeof(d)) {
+            found = found || memcmp(list.data + at, &d, sizeof(d)) == 0;
+        }
+    }
+    return found;
 }
 
 static enum status on_change(struct deletion_filter *b, const struct dsync_item *item,
@@ -275,13 +291,15 @@ static enum status on_change(struct deletion_filter *b, const struct dsync_item 
         return STATUS_MALFORMED;
     }
     bool expunge = !ends && type.data[0] == 'e';
-    enum status status = lists_all && !b->rules.deletes ? fill_gap(b, uid, expunge, out) : OK;
+    bool refills = b->rules.way == MAIL_REFILL;
+    bool skips = is_unreadable(b, refills ? &b->rules.source : &b->home_box.guid, item);
+    enum status status = lists_all ? fill_gap(b, uid, expunge || skips, out) : OK;
     if (status != OK || ends) {
         return status != OK ? status : pass(b, item, out);
     }
     b->last_uid = uid;
-    if (expunge) {
-        return on_expunge(b, item, out);
+    if (expunge || skips) {
+        return expunge ? on_expunge(b, item) : OK;
     }
     bool whole = lists_all && b->rules.follows;
     bool behind = type.data[0] == 'f' && dsync_number(item->value[ITEM_MODSEQ], &modseq) &&
@@ -299,6 +317,9 @@ static enum status on_home_node(struct deletion_filter *b, const struct dsync_it
 {
     struct bytes value[ITEM_FIELDS];
     (void)out;
+    if (b->rules.way == MAIL_REFILL) {
+        return OK;
+    }
     memcpy(value, item->value, sizeof(value));
     if (contains(value[ITEM_NAME], KEPT_NAME "\001t\001t")) {
         return end_run(b, DELETION_FILTER_BROKEN, "the home names the kept mail of the copy");
@@ -361,9 +382,7 @@ static enum status on_deletes(struct deletion_filter *b, const struct dsync_item
     memcpy(value, item->value, sizeof(value));
     enum status status =
         buffer_append(&b->deleted, value[ITEM_MAILBOXES].data, value[ITEM_MAILBOXES].size);
-    if (!b->rules.deletes) {
-        value[ITEM_MAILBOXES] = value[ITEM_DIRS] = (struct bytes){0};
-    }
+    value[ITEM_MAILBOXES] = value[ITEM_DIRS] = (struct bytes){0};
     status = status != OK ? status : postdate(value[ITEM_UNSUBSCRIBES], &unsubscribes);
     value[ITEM_UNSUBSCRIBES] = (struct bytes){unsubscribes.data, unsubscribes.size};
     status = status != OK ? status : dsync_stream_write(&b->home, 'D', value, &b->tail);
@@ -501,7 +520,8 @@ static enum status on_hello(struct deletion_filter *b, const struct dsync_item *
     const struct bytes *said = item->value;
     struct bytes value[ITEM_FIELDS] = {0};
     struct buffer namespaces = {0};
-    bool to_copy = b->rules.way == MAIL_TO_COPY;
+    bool to_copy = b->rules.way <= MAIL_REFILL;
+    char staged[UUID_TEXT_SIZE];
     if ((said[ITEM_RECEIVES].data != NULL) != to_copy ||
         (said[ITEM_SENDS].data != NULL) == to_copy || said[ITEM_KEEPS].data == NULL) {
         return end_run(b, DELETION_FILTER_BROKEN, "the home runs another command than `%s`",
@@ -516,6 +536,9 @@ static enum status on_hello(struct deletion_filter *b, const struct dsync_item *
     if (!to_copy) {
         value[ITEM_ONLY_NAME] = said[ITEM_ONLY_NAME];
         value[ITEM_ONLY_GUID] = said[ITEM_ONLY_GUID];
+    } else if (b->rules.way == MAIL_REFILL) {
+        uuid_format(&b->rules.staged, staged);
+        value[ITEM_ONLY_GUID] = bytes_of(staged);
     }
     enum status status = said[ITEM_NAMESPACES].size > 0
                              ? write_namespaces(b, said[ITEM_NAMESPACES], &namespaces)
@@ -566,15 +589,45 @@ static bool is_inbox(const struct dsync_item *node)
            memcmp(name.data, "INBOX", 5) == 0;
 }
 
+/* An item that names a mailbox must name `from`. It then names `to`. */
+static enum status swap_guid(struct deletion_filter *b, struct dsync_item *item,
+                             const struct uuid *from, const struct uuid *to)
+{
+    struct bytes *value = &item->value[ITEM_MAILBOX];
+    struct uuid named;
+    char text[UUID_TEXT_SIZE];
+    if (b->rules.way != MAIL_REFILL || (item->kind != 'B' && item->kind != 'S')) {
+        return OK;
+    }
+    if (!dsync_uuid(*value, &named) || !uuid_equal(&named, from)) {
+        return STATUS_MALFORMED;
+    }
+    size_t at = (size_t)(value->data - item->raw.data);
+    buffer_clear(&b->swapped);
+    enum status status = buffer_append(&b->swapped, item->raw.data, item->raw.size);
+    if (status == OK) {
+        uuid_format(to, text);
+        value->data = memcpy(b->swapped.data + at, text, GUID_DIGITS);
+        item->raw.data = b->swapped.data;
+    }
+    return status;
+}
+
 static enum status on_home_item(struct deletion_filter *b, const struct dsync_item *item,
                                 struct buffer *out)
 {
+    if (b->rules.way == MAIL_REFILL) { /* a text belongs to the item before it */
+        b->drops = item->kind == ITEM_TEXT ? b->drops : item->kind == 'A';
+        if (b->drops) {
+            return OK;
+        }
+    }
     if (b->rules.way == MAIL_LOST && item->kind == 'N') {
         b->home_inbox = b->home_inbox || is_inbox(item);
         return OK;
     }
     if (item->kind == ITEM_TEXT || item->kind == 'X' ||
-        (b->rules.way != MAIL_TO_COPY && b->phase != DELETION_FILTER_HELLO)) {
+        (b->rules.way > MAIL_REFILL && b->phase != DELETION_FILTER_HELLO)) {
         return pass(b, item, out);
     }
     enum status status =
@@ -600,15 +653,17 @@ static bool stays_in_copy(struct deletion_filter *b, const struct dsync_item *it
     return b->drops;
 }
 
-static enum status on_copy_item(struct deletion_filter *b, const struct dsync_item *item,
+static enum status on_copy_item(struct deletion_filter *b, struct dsync_item *item,
                                 struct buffer *out)
 {
     if (b->rules.way == MAIL_LOST && stays_in_copy(b, item)) {
         return OK;
     }
     enum status status = OK;
-    if (b->rules.way != MAIL_TO_COPY) {
-        return pass(b, item, out);
+    if (b->rules.way > MAIL_REFILL) {
+        status = item->kind == 'B' ? read_box(item, &b->copy_box) : OK;
+        bool skips = item->kind == 'C' && is_unreadable(b, &b->copy_box.guid, item);
+        return status != OK || skips ? status : pass(b, item, out);
     }
     if (item->kind == 'C' || item->kind == 'M' || item->kind == 'A') {
         return end_run(b, DELETION_FILTER_BROKEN, "the copy sends mail, and should only take it");
@@ -619,9 +674,14 @@ static enum status on_copy_item(struct deletion_filter *b, const struct dsync_it
     if (item->kind == 'D') {
         sort(&b->copy_tree);
         b->copy_tree_whole = true;
+        if (b->rules.way == MAIL_REFILL) { /* the copy may have deleted this very mailbox */
+            item->value[ITEM_MAILBOXES] = item->value[ITEM_DIRS] = (struct bytes){0};
+            return dsync_stream_write(&b->copy, 'D', item->value, out);
+        }
     } else if (item->kind == 'B') {
         status = read_box(item, &b->copy_box);
     }
+    status = status != OK ? status : swap_guid(b, item, &b->rules.staged, &b->rules.source);
     return status != OK ? status : pass(b, item, out);
 }
 
@@ -646,6 +706,7 @@ static enum status read_home(struct deletion_filter *b, const uint8_t *data, siz
         if (status == STATUS_BUSY) {
             return OK;
         }
+        status = status != OK ? status : swap_guid(b, &item, &b->rules.source, &b->rules.staged);
         status = status != OK ? status : on_home_item(b, &item, out);
         if (status == STATUS_BUSY) { /* the item comes again */
             status = buffer_append(&b->waiting, item.raw.data, item.raw.size);

@@ -24,6 +24,11 @@
  * The home decides the flags, too. dsync believes the higher MODSEQ, and that of the copy may be
  * ahead. So a change of flags gets a MODSEQ above that of the copy.
  *
+ * dsync ends at a message that Dovecot cannot read. So the filter leaves out those that are known.
+ *
+ * A refill copies one mailbox into a work folder (repair.h). The filter swaps their GUIDs, and
+ * hides the names. Attributes would be wrong under that name, so they wait for the next run.
+ *
  * A run may go the other way, and bring mail home (repair.h). The deletion filter checks that it
  * changes nothing here. A lost folder has another name at home while it is filled, so neither side
  * sees the names. */
@@ -52,8 +57,9 @@ struct deletion_filter_rules { /* pointers are borrowed until deinit */
     /* For repairs. The copy may have been the home, and its last changes of flags were never
      * copied. So each message comes with all of its flags, as if they had just changed. */
     bool follows;
-    bool deletes;       /* the last run of a repair: the copy gives up what only it has */
-    const char *prefix; /* of the namespace with the INBOX at the copy */
+    struct uuid source, staged; /* MAIL_REFILL: the mailbox at home, and the work folder here */
+    struct bytes unreadable;    /* struct deletion of each message that its sender cannot read */
+    const char *prefix;         /* of the namespace with the INBOX at the copy */
     const struct setting_list *namespaces;                 /* the others that may be copied */
     void (*left_out)(void *arg, const struct deletion *d); /* may be NULL */
     void *arg;
@@ -95,7 +101,8 @@ struct deletion_filter {
 
     struct deletion_filter_rules rules;
     bool home_inbox, copy_inbox; /* MAIL_LOST: the folder is the INBOX there */
-    bool drops;                  /* MAIL_LOST: the last item of the copy is left out */
+    bool drops;                  /* the last item of the sender is left out */
+    struct buffer swapped;       /* MAIL_REFILL: the item at hand, with the other GUID */
     struct dsync_stream home, copy;
     enum deletion_filter_phase phase;
     struct buffer states, home_tree,

@@ -22,7 +22,8 @@ enum gate_state {
     GATE_READY,
     GATE_ASKS,    /* the cluster for the user's mailboxes */
     GATE_LENDS,   /* Dovecot collects stranded mail */
-    GATE_REPAIRS, /* Dovecot puts messages aside */
+    GATE_REPAIRS, /* Dovecot gives up messages that are replaced */
+    GATE_SWAPS,   /* after a refill */
     GATE_PRUNES,  /* after a run */
     GATE_OPENS,   /* Dovecot */
     GATE_RUNS,
@@ -48,6 +49,8 @@ struct gate_session {
     bool moved;                    /* the user had another home before */
     char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
     struct prune_bounds bounds;    /* of what the home wants deleted after the run */
+    struct buffer unreadable;      /* for the filter */
+    bool lacks_folders;            /* says the home */
     struct prune prune;
     struct uuid probe;
     struct repair_progress repair;
@@ -67,6 +70,7 @@ static void on_dsync_closed(struct dsync *d)
     struct gate_session *s = container_of(d, struct gate_session, relay.dsync);
     list_remove(&s->link);
     buffer_deinit(&s->passed);
+    buffer_deinit(&s->unreadable);
     deletion_filter_deinit(&s->filter);
     free(s);
 }
@@ -83,7 +87,8 @@ static void maybe_free(struct gate_session *s)
 static void session_over(struct gate_session *s, enum mail_end end, const char *why)
 {
     struct gate *g = s->gate;
-    bool ran = s->state > GATE_OPENS || s->state == GATE_PRUNES;
+    bool ran = s->state > GATE_OPENS || s->state == GATE_PRUNES || s->state == GATE_SWAPS;
+    bool not_sent = s->state == GATE_LENDS && end == MAIL_END_FAILED;
     s->state = GATE_READY;
     if (s->list != NULL) {
         child_kill(&s->list->child);
@@ -93,8 +98,10 @@ static void session_over(struct gate_session *s, enum mail_end end, const char *
                  s->connected ? tls_peer(s->relay.connection.tls)->name : "-", words_mail_end(end),
                  why);
     }
-    if (ran) {
-        g->copied(g, s->user, s->repair.kind != REPAIR_NONE && s->way == MAIL_TO_COPY);
+    if (not_sent) {
+        g->copied(g, s->user, GATE_NOT_SENT);
+    } else if (ran && s->way <= MAIL_REFILL) {
+        g->copied(g, s->user, s->repair.kind != REPAIR_NONE ? GATE_REPAIRED : GATE_COPIED);
     }
     if (s->connected) {
         relay_end(&s->relay, end, why);
@@ -179,7 +186,8 @@ static void on_dsync_drained(struct dsync *d)
     relay_dsync_drained(&session_of(d)->relay);
 }
 
-static void open_dovecot(struct gate_session *s, enum mail_way way, bool deletes);
+static void open_dovecot(struct gate_session *s, enum mail_way way);
+static void compare(struct gate_session *s, bool staged);
 static void ask_record(struct gate_session *s);
 
 static void send_kept(struct gate_session *s, const struct buffer *answer)
@@ -193,7 +201,7 @@ static void send_kept(struct gate_session *s, const struct buffer *answer)
     s->repair.step = m->messages > 0 ? REPAIR_KEPT : REPAIR_TIDY;
     s->repair.after = m->messages > 0 ? m->guid : (struct uuid){0};
     s->repair.after_uid = m->uidnext;
-    open_dovecot(s, m->messages > 0 ? MAIL_KEPT : MAIL_TO_COPY, false);
+    open_dovecot(s, m->messages > 0 ? MAIL_KEPT : MAIL_TO_COPY);
 }
 
 static void on_pruned(struct prune *p)
@@ -210,7 +218,7 @@ static void on_dsync_ended(struct dsync *d)
     } else if (d->task == DSYNC_UNDELETE_LEND && s->connected && d->end == DSYNC_OK) {
         send_kept(s, &d->state);
     } else if (s->state == GATE_LENDS && s->connected && d->end == DSYNC_OK) {
-        open_dovecot(s, MAIL_STRANDED, false);
+        open_dovecot(s, MAIL_STRANDED);
     } else if (s->state == GATE_REPAIRS && s->connected && d->end == DSYNC_OK) {
         ask_record(s);
     } else if (s->state == GATE_ENDS && s->end != MAIL_END_DONE) {
@@ -219,6 +227,9 @@ static void on_dsync_ended(struct dsync *d)
         session_over(s, MAIL_END_NO_USER, d->why);
     } else if (d->end == DSYNC_SAME_STORAGE) {
         session_over(s, MAIL_END_SAME_STORAGE, d->why);
+    } else if (d->end == DSYNC_OK && d->task == DSYNC_REFILL && s->connected) {
+        s->state = GATE_SWAPS;
+        compare(s, true);
     } else if (d->end == DSYNC_OK && s->state >= GATE_RUNS && s->bounds.deleted_ms != 0) {
         s->state = GATE_PRUNES;
         prune_start(&s->prune, s->user,
@@ -257,24 +268,34 @@ static void on_left_out(void *arg, const struct deletion *d)
     prune_seen_add(&((struct gate *)arg)->seen, d);
 }
 
-static void open_dovecot(struct gate_session *s, enum mail_way way, bool deletes)
+static void open_dovecot(struct gate_session *s, enum mail_way way)
 {
     const struct feed_config *c = s->gate->config;
+    struct dsync_mailbox m =
+        way == MAIL_REFILL ? s->scan.mailbox : (struct dsync_mailbox){.guid = s->probe};
+    s->gate->name_here(s->gate, m.name);
+    if (way > MAIL_REFILL) { /* this store sends */
+        struct bytes own = s->gate->unreadable(s->gate, s->user);
+        buffer_clear(&s->unreadable);
+        (void)buffer_append(&s->unreadable, own.data, own.size);
+    }
     s->state = GATE_OPENS;
     s->end = MAIL_END_DONE;
     s->way = way;
     feed_config_namespaces(c, s->user, &s->namespaces);
     deletion_filter_deinit(&s->filter); /* of the last run */
-    deletion_filter_init(&s->filter,
-                         &(struct deletion_filter_rules){.way = way,
-                                                         .follows = s->repair.kind != REPAIR_NONE,
-                                                         .deletes = deletes,
-                                                         .prefix = c->names.prefix,
-                                                         .namespaces = &s->namespaces,
-                                                         .left_out = on_left_out,
-                                                         .arg = s->gate});
-    enum status status = dsync_start(&s->relay.dsync, DSYNC_COPY, s->user,
-                                     &(struct dsync_mailbox){.guid = s->probe}, NULL);
+    deletion_filter_init(&s->filter, &(struct deletion_filter_rules){
+                                         .way = way,
+                                         .follows = s->repair.kind != REPAIR_NONE,
+                                         .source = m.guid,
+                                         .staged = m.staged,
+                                         .unreadable = {s->unreadable.data, s->unreadable.size},
+                                         .prefix = c->names.prefix,
+                                         .namespaces = &s->namespaces,
+                                         .left_out = on_left_out,
+                                         .arg = s->gate});
+    enum status status = dsync_start(
+        &s->relay.dsync, way == MAIL_REFILL ? DSYNC_REFILL : DSYNC_COPY, s->user, &m, NULL);
     if (status != OK) {
         session_over(s, MAIL_END_FAILED, status_text(status));
     }
@@ -304,7 +325,8 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 
 static void ask_record(struct gate_session *s)
 {
-    s->scan = (struct repair_scan){.home = s->home, .copy = s->gate->config->store};
+    s->scan = (struct repair_scan){
+        .home = s->home, .copy = s->gate->config->store, .lacks_folders = s->lacks_folders};
     s->state = GATE_ASKS;
     user_record_ask(&s->record);
 }
@@ -315,11 +337,12 @@ static void move_messages(struct gate_session *s, enum dsync_task task, const ch
 {
     struct dsync_mailbox m = s->scan.mailbox;
     s->gate->name_here(s->gate, m.name);
-    s->state = task == DSYNC_LEND ? GATE_LENDS : GATE_REPAIRS;
+    m.messages = s->stranded.compared;
+    s->state = task == DSYNC_LEND ? GATE_LENDS : task == DSYNC_SWAP ? GATE_SWAPS : GATE_REPAIRS;
     log_info("event=gate.%s user=%s mailbox=\"%s\" uids=%.200s",
-             task == DSYNC_LEND    ? "lends"
-             : task == DSYNC_RENEW ? "renews"
-                                   : "discards",
+             task == DSYNC_LEND   ? "lends"
+             : task == DSYNC_SWAP ? "swaps"
+                                  : "discards",
              s->user, m.name, uids);
     enum status status = dsync_start(&s->relay.dsync, task, s->user, &m, uids);
     if (status != OK) {
@@ -327,30 +350,67 @@ static void move_messages(struct gate_session *s, enum dsync_task task, const ch
     }
 }
 
+/* The work folder must have each message of the old one that the home has not deleted. */
+static void swap(struct gate_session *s, const struct stranded *x)
+{
+    char compared[32] = "";
+    if (x->highest_uid > 0) {
+        snprintf(compared, sizeof(compared), "1:%u", x->highest_uid);
+    }
+    if (x->uids.n > 0) {
+        session_over(s, MAIL_END_FAILED, "the home did not send all messages of a mailbox");
+    } else {
+        move_messages(s, DSYNC_SWAP, compared);
+    }
+}
+
 static void on_stranded(struct stranded *x, enum status status)
 {
     struct gate_session *s = x->arg;
-    char compared[32] = "";
+    struct repair_comparison found = {x->uids.n > 0, x->gap, x->surplus.n > 0};
     if (!s->connected) {
         maybe_free(s);
     } else if (status != OK || x->unsure) {
         session_over(s, MAIL_END_FAILED,
                      status != OK ? "a mailbox could not be compared"
                                   : "the seed has newer mail than the home has reported; if this "
-                                    "stays, run clusterctl copy repair");
-    } else if (x->uids.n > 0) {
-        s->repair.step = REPAIR_MESSAGES;
-        move_messages(s, s->scan.discards ? DSYNC_DISCARD : DSYNC_LEND, x->uids.text);
-    } else if (s->repair.kind != REPAIR_RESTORE && (x->gap || s->scan.unusable)) {
-        if (x->highest_uid > 0) {
-            snprintf(compared, sizeof(compared), "1:%u", x->highest_uid);
-        }
-        s->repair.after = s->scan.mailbox.guid;
-        move_messages(s, DSYNC_RENEW, compared);
+                                    "stays, run clusterctl repair");
+    } else if (s->state == GATE_SWAPS) {
+        swap(s, x);
     } else {
-        s->repair.after = s->scan.mailbox.guid;
-        ask_record(s);
+        switch (repair_judge(&s->scan, found, &s->repair)) {
+            case REPAIR_NEXT:
+                ask_record(s);
+                break;
+            case REPAIR_LEND:
+                move_messages(s, DSYNC_LEND, x->uids.text);
+                break;
+            case REPAIR_DISCARD:
+                move_messages(s, DSYNC_REPLACE, x->uids.text);
+                break;
+            case REPAIR_REFILL:
+                open_dovecot(s, MAIL_REFILL);
+                break;
+            case REPAIR_DROP:
+                move_messages(s, DSYNC_REPLACE, x->surplus.text);
+                break;
+        }
     }
+}
+
+static void compare(struct gate_session *s, bool staged)
+{
+    const struct dsync_mailbox *m = &s->scan.mailbox;
+    stranded_find(&s->stranded,
+                  &(struct stranded_question){
+                      .user = s->user,
+                      .home = s->home,
+                      .mailbox = m->guid,
+                      .source = m->source,
+                      .staged = staged ? m->staged : (struct uuid){{0}},
+                      .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
+                      .copy_uidnext = s->scan.copy_uidnext,
+                      .deleted_ms = s->repair.undelete.since_ms});
 }
 
 static void lend_kept(struct gate_session *s)
@@ -366,38 +426,23 @@ static void lend_kept(struct gate_session *s)
 
 static void follow_plan(struct gate_session *s)
 {
-    bool restores = s->repair.kind == REPAIR_RESTORE, tidies = s->repair.step == REPAIR_TIDY;
+    bool tidies = s->repair.step == REPAIR_TIDY;
     switch (repair_plan(&s->scan, &s->repair)) {
         case REPAIR_ASK_AGAIN:
             ask_record(s);
             break;
         case REPAIR_SEND_FOLDER:
-            open_dovecot(s, restores ? MAIL_LOST : MAIL_FOLDER, false);
+            open_dovecot(s, MAIL_LOST);
             break;
         case REPAIR_COMPARE:
-            stranded_find(&s->stranded,
-                          &(struct stranded_question){
-                              .user = s->user,
-                              .home = s->home,
-                              .mailbox = s->scan.mailbox.guid,
-                              .source = s->scan.mailbox.source,
-                              .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
-                              .copy_uidnext = s->scan.copy_uidnext,
-                              .deleted_too = restores,
-                              .deleted_ms = s->repair.undelete.since_ms});
+            compare(s, false);
             break;
         case REPAIR_LEND_KEPT:
             lend_kept(s);
             break;
-        case REPAIR_OVERWRITE:
-            s->relay.dsync.tidy = TIDY_REJOIN;
-            open_dovecot(s, MAIL_TO_COPY, true);
-            break;
         case REPAIR_RUN:
-            if (tidies && s->repair.kind != REPAIR_NONE) {
-                s->relay.dsync.tidy = restores ? TIDY_REJOIN : TIDY_ALL;
-            }
-            open_dovecot(s, MAIL_TO_COPY, false);
+            s->relay.dsync.tidy = tidies && s->repair.kind != REPAIR_NONE ? TIDY_ALL : TIDY_NOTHING;
+            open_dovecot(s, MAIL_TO_COPY);
             break;
     }
 }
@@ -445,6 +490,9 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
         snprintf(s->user, sizeof(s->user), "%s", m->user);
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
         s->repair = repair_decode(m->repair);
+        s->lacks_folders = m->lacks_folders;
+        buffer_clear(&s->unreadable);
+        (void)buffer_append(&s->unreadable, m->unreadable.data, m->unreadable.len);
         s->bounds =
             (struct prune_bounds){s->repair.kind == REPAIR_NONE ? m->deleted_ms : 0, m->gained_ms};
     }
@@ -460,14 +508,10 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
         return OK;
     }
     if (s->repair.kind == REPAIR_NONE) {
-        open_dovecot(s, MAIL_TO_COPY, false);
-        return OK;
+        open_dovecot(s, MAIL_TO_COPY);
+    } else {
+        ask_record(s);
     }
-    /* The last run of a repair deletes. So all mailboxes are compared again right before it. */
-    if (s->repair.step == REPAIR_MESSAGES && s->repair.kind != REPAIR_RESTORE) {
-        s->repair.after = (struct uuid){0};
-    }
-    ask_record(s);
     return OK;
 }
 
@@ -539,6 +583,14 @@ static enum status take_data(struct gate_session *s, struct bytes data)
     return OK;
 }
 
+static bool has_failed(struct bytes header)
+{
+    Mq__MailEnd *m = mq__mail_end__unpack(NULL, header.size, header.data);
+    bool failed = m == NULL || m->end >= MAIL_END_FAILED;
+    mq__mail_end__free_unpacked(m, NULL);
+    return failed;
+}
+
 /* After a run that this side has ended, the other one may still have sent something of it. */
 static enum status on_frame(struct connection *c, const struct frame *f)
 {
@@ -554,6 +606,9 @@ static enum status on_frame(struct connection *c, const struct frame *f)
     }
     if (f->kind != FRAME_MAIL_END) {
         return STATUS_MALFORMED;
+    }
+    if (s->way > MAIL_REFILL && has_failed(f->header)) {
+        s->gate->copied(s->gate, s->user, GATE_NOT_SENT);
     }
     if (s->state == GATE_RUNS) {
         s->state = GATE_ENDS;

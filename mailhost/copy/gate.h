@@ -35,6 +35,12 @@
 #define GATE_GREETING_MAX 1024u   /* handshakes, if the process may open enough files */
 #define GATE_GREETING_MS  2000u   /* that each gets at least, so that far hosts get in, too */
 
+enum gate_change {
+    GATE_COPIED,
+    GATE_REPAIRED, /* mailboxes may have another history */
+    GATE_NOT_SENT  /* mail has not got home: Dovecot may be unable to read some */
+};
+
 struct gate {
     /* Set by the owner before; borrowed. */
     struct loop *loop;
@@ -43,10 +49,12 @@ struct gate {
     struct uplink *uplink;
     /* May the run that waits since since_ms begin? DONE: yes. AGAIN: ask again soon. */
     enum mail_end (*admit)(struct gate *g, const Mq__MailBegin *m, uint64_t since_ms);
-    /* Something may have changed here. repaired: also what made the last look fail. */
-    void (*copied)(struct gate *g, const char *user, bool repaired);
+    /* Something may have changed here. */
+    void (*copied)(struct gate *g, const char *user, enum gate_change change);
     /* Does the record know what this store had when its feed started? */
     bool (*reported)(struct gate *g, const char *user);
+    /* The messages of this store that Dovecot cannot read, as deletion_filter_rules has them. */
+    struct bytes (*unreadable)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
     void *arg;
     bool disk_full; /* the owner keeps it up to date: only users with a repair order have runs */

@@ -56,7 +56,9 @@ enum prune_work prune_judge(struct prune_plan *p, const struct prune_seen *seen,
 {
     const Mq__StoreCursor *home = user_record_store(m, p->home),
                           *copy = user_record_store(m, p->copy);
-    bool lacks = copy != NULL ? is_since(copy->missing_ms, p->bounds.gained_ms) : m->messages > 0;
+    uint64_t unreadable = home != NULL ? home->damaged : 0; /* the copy may never get these */
+    bool lacks = m->messages > (copy != NULL ? copy->messages : 0) + unreadable &&
+                 (copy == NULL || is_since(copy->missing_ms, p->bounds.gained_ms));
     p->waits |= home != NULL && (lacks || home->in_progress);
     p->waits |= m->held_messages > 0 && (home != NULL || copy != NULL);
     if (copy == NULL || m->guid.len != sizeof(struct uuid)) {

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "mailhost/cluster/user_record.h"
 
@@ -70,7 +71,7 @@ static struct dsync_mailbox describe(const Mq__Mailbox *m, const Mq__StoreCursor
     struct dsync_mailbox d = {.uidvalidity = m->uidvalidity,
                               .uidnext = (uint32_t)(uidnext < UINT32_MAX ? uidnext : UINT32_MAX),
                               .modseq = modseq + NUMBERS_UNSEEN,
-                              .messages = copy != NULL ? copy->messages : 0,
+                              .messages = copy != NULL ? copy->messages - copy->damaged : 0,
                               .subscribed = m->subscribed != 0};
     memcpy(d.guid.bytes, m->guid.data, sizeof(d.guid));
     d.source = d.guid;
@@ -83,19 +84,26 @@ static bool is_behind(const void *guid, const struct uuid *after)
     return memcmp(guid, after->bytes, sizeof(after->bytes)) > 0;
 }
 
-static bool has_work(const struct repair_progress *p, const Mq__Mailbox *m,
-                     const Mq__StoreCursor *home, const Mq__StoreCursor *copy)
+static bool undeletes(const struct repair_progress *p)
 {
-    if (p->kind == REPAIR_RESTORE) { /* the record may not know what the home has lost */
+    return p->undelete.since_ms != 0;
+}
+
+/* The step FOLDERS also finishes a restored INBOX, and raises a UIDNEXT that is below the copy's. */
+static bool has_work(const struct repair_scan *s, const struct repair_progress *p,
+                     const Mq__Mailbox *m, const Mq__StoreCursor *home, const Mq__StoreCursor *copy)
+{
+    if (undeletes(p)) {
         return copy != NULL && undelete_covers(&p->undelete, m->name) &&
                (p->step == REPAIR_FOLDERS || home != NULL);
     }
     if (p->step == REPAIR_FOLDERS) {
-        return p->kind == REPAIR_REJOIN && home == NULL && copy != NULL && copy->messages > 0 &&
-               strcmp(m->name, "INBOX") != 0;
+        return p->kind != REPAIR_SEED && copy != NULL && m->deleted_ms == 0 &&
+               (s->lacks_folders || home == NULL || m->held_messages > 0 ||
+                home->uidnext < copy->uidnext || strcmp(m->name, "INBOX") == 0);
     }
-    return home != NULL && (copy == NULL || copy->diverged > 0 || copy->messages != m->messages ||
-                            home->messages != m->messages);
+    return home != NULL && (copy == NULL || copy->diverged + copy->damaged + home->damaged > 0 ||
+                            copy->messages != m->messages || home->messages != m->messages);
 }
 
 void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
@@ -103,16 +111,20 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
 {
     const Mq__StoreCursor *home = user_record_store(m, s->home),
                           *copy = user_record_store(m, s->copy);
-    s->held = s->held || (m->held_messages > 0 && (home != NULL || copy != NULL));
     if (p->kind == REPAIR_NONE || m->guid.len != sizeof(struct uuid)) {
         return;
     }
     if (strcmp(m->name, "INBOX") == 0 && (home != NULL || copy != NULL)) {
         *(home != NULL ? &s->inbox : &s->stray) = describe(m, copy);
+        s->stray_deleted = home == NULL ? m->deleted_ms != 0 : s->stray_deleted;
     }
     if (uuid_zero(&s->mailbox.guid) && is_behind(m->guid.data, &p->after) &&
-        has_work(p, m, home, copy)) {
+        has_work(s, p, m, home, copy)) {
         s->mailbox = describe(m, copy);
+        /* A refill goes on after a failure, but not in the folder of an earlier order. */
+        XXH128_hash_t staged =
+            XXH3_128bits_withSeed(m->guid.data, m->guid.len, p->ordered_ms + m->uidvalidity);
+        memcpy(s->mailbox.staged.bytes, &staged, sizeof(s->mailbox.staged));
         s->reported_uidnext = home == NULL || home->in_progress ? 0 : home->uidnext;
         s->copy_uidnext = copy == NULL || copy->in_progress ? 0 : copy->uidnext;
         s->discards = p->kind == REPAIR_SEED && copy != NULL && copy->diverged == 0;
@@ -127,7 +139,8 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
  * is a time in Dovecot. */
 static void adopt_stray_inbox(struct repair_scan *s, const struct repair_progress *p)
 {
-    if (p->kind == REPAIR_REJOIN && uuid_equal(&s->mailbox.guid, &s->inbox.guid) && s->unusable &&
+    if (p->kind == REPAIR_RESTORE && !undeletes(p) &&
+        uuid_equal(&s->mailbox.guid, &s->inbox.guid) && s->unusable &&
         s->stray.uidvalidity > s->inbox.uidvalidity) {
         s->mailbox.source = s->stray.guid;
     }
@@ -142,16 +155,15 @@ static bool copy_is_older(const struct repair_scan *s)
 
 enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
 {
-    bool restores = p->kind == REPAIR_RESTORE, found = !uuid_zero(&s->mailbox.guid);
-    bool undeletes = restores && p->undelete.since_ms != 0; /* may be ordered for a whole store */
-    if ((!restores && s->held) || ((!restores || undeletes) && copy_is_older(s))) {
+    bool found = !uuid_zero(&s->mailbox.guid);
+    if (copy_is_older(s) && (s->stray_deleted || undeletes(p) || p->kind == REPAIR_SEED)) {
         *p = (struct repair_progress){.kind = REPAIR_NONE}; /* an administrator decides first */
     }
-    if (p->kind == REPAIR_NONE || (p->step == REPAIR_TIDY && !restores)) {
+    if (p->kind == REPAIR_NONE) {
         return REPAIR_RUN;
     }
     if (p->step == REPAIR_KEPT) {
-        return restores ? REPAIR_LEND_KEPT : REPAIR_RUN;
+        return undeletes(p) ? REPAIR_LEND_KEPT : REPAIR_RUN;
     }
     if (p->step == REPAIR_FOLDERS) {
         p->after = s->mailbox.guid;
@@ -162,9 +174,22 @@ enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
         adopt_stray_inbox(s, p);
         return REPAIR_COMPARE;
     }
-    undeletes = undeletes && p->step == REPAIR_MESSAGES;
-    p->step = undeletes ? REPAIR_KEPT : REPAIR_TIDY;
+    p->step = undeletes(p) && p->step == REPAIR_MESSAGES ? REPAIR_KEPT : REPAIR_TIDY;
     p->after = (struct uuid){0};
     p->after_uid = 0;
-    return undeletes ? REPAIR_LEND_KEPT : restores ? REPAIR_RUN : REPAIR_OVERWRITE;
+    return p->step == REPAIR_KEPT ? REPAIR_LEND_KEPT : REPAIR_RUN;
+}
+
+enum repair_work repair_judge(const struct repair_scan *s, struct repair_comparison c,
+                              struct repair_progress *p)
+{
+    if (c.stranded) {
+        p->step = REPAIR_MESSAGES; /* another run to the copy must follow before the end */
+        return s->discards ? REPAIR_DISCARD : REPAIR_LEND;
+    }
+    if (!undeletes(p) && !c.gap && !s->unusable && c.surplus && p->step == REPAIR_TIDY) {
+        return REPAIR_DROP;
+    }
+    p->after = s->mailbox.guid;
+    return !undeletes(p) && (c.gap || s->unusable) ? REPAIR_REFILL : REPAIR_NEXT;
 }

@@ -1,17 +1,20 @@
 /* Makes the home and the copy of a user equal again, when normal runs cannot. An administrator
  * orders that in the record (enum repair). This file decides what each run does then. Pure.
  *
- *   FOLDERS   Whole folders go to the home, one in each run. Restore: those that the home has lost
- *             (work_folder.h). Repair: those that it never had.
+ *   FOLDERS   Whole folders that the home lacks go there with their UIDs, one in each run
+ *             (work_folder.h). A seed leaves this step out.
  *   MESSAGES  The gate compares mailboxes with the record (stranded.h). Messages that only the copy
  *             has go to the home; a seed gives them up. dsync cannot put a message between two
- *             others, so a mailbox of the copy with such a gap starts again. Then one run to the
- *             copy compares everything.
- *   KEPT      Only a restore that `clusterctl undelete` has ordered: kept mail goes to the home
+ *             others, so a mailbox of the copy with such a gap is *refilled*: the home sends all of
+ *             it into a work folder, which then takes its place. Then one run to the copy compares
+ *             everything.
+ *   KEPT      Only for `clusterctl undelete`, which refills nothing: kept mail goes to the home
  *             (mailhost/helper/undelete.h).
- *   TIDY      The home may have lost mail meanwhile, so its feed reports the user first. A restore
- *             then compares once more. The last run removes the work folders, unless deletions are
- *             held. Then the home's feed ends the order.
+ *   TIDY      The home may have lost mail meanwhile, so its feed reports the user first. The gate
+ *             compares once more, and gives up what it has twice by now. The last run removes the
+ *             work folders. Then the home's feed ends the order.
+ *
+ * No step takes a message from the copy before another one has replaced it, and the copy keeps it.
  *
  * Both feeds read the order from the record themselves, so neither can start this for the other.
  * The copier keeps the progress in memory only. After a crash all steps begin again, and find
@@ -46,28 +49,42 @@ struct repair_progress repair_decode(const Mq__MailRepair *m);
 
 /* One pass of the gate over the user's mailboxes in the record, in the order of their GUIDs. */
 struct repair_scan {
-    const char *home, *copy;      /* stores; borrowed. All else is zero at first */
-    bool held;                    /* deletions of the user wait for an administrator */
+    const char *home, *copy;      /* stores; borrowed */
+    bool lacks_folders;           /* see MailBegin. All else is zero at first */
     struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */
     uint32_t reported_uidnext;    /* the record has all that the home has there below it */
     uint32_t copy_uidnext;        /* the same for the copy */
     bool discards;                /* it is an image of the home, and has taken no mail of its own */
     bool unusable;                /* the copy must start this mailbox again in any case */
+    bool stray_deleted;           /* the home has reported that `stray` is gone */
     struct dsync_mailbox inbox, stray; /* of the home; another INBOX, which only the copy has */
 };
 
 enum repair_action {
     REPAIR_ASK_AGAIN,   /* the next step begins: scan again */
     REPAIR_SEND_FOLDER, /* scan->mailbox */
-    REPAIR_COMPARE, /* scan->mailbox. If nothing of it must go home, set `after`, and scan again */
-    REPAIR_LEND_KEPT, /* if there is no more of it, set the step to TIDY, and make a normal run */
-    REPAIR_OVERWRITE, /* a run in which the copy gives up what only it has */
-    REPAIR_RUN        /* a normal run */
+    REPAIR_COMPARE,     /* scan->mailbox, for repair_judge() */
+    REPAIR_LEND_KEPT,   /* if there is no more of it, set the step to TIDY, and make a normal run */
+    REPAIR_RUN          /* a normal run */
 };
 
 void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
                          const Mq__Mailbox *m);
 /* After the scan. Moves p to where the work stands when the action has succeeded. */
 enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p);
+
+struct repair_comparison { /* of one mailbox (stranded.h) */
+    bool stranded, gap, surplus;
+};
+enum repair_work {
+    REPAIR_NEXT,    /* the mailbox is done: scan again */
+    REPAIR_LEND,    /* the stranded messages go home */
+    REPAIR_DISCARD, /* the copy gives them up */
+    REPAIR_REFILL,
+    REPAIR_DROP /* the copy gives up its surplus */
+};
+/* After REPAIR_COMPARE. Moves p as repair_plan() does. */
+enum repair_work repair_judge(const struct repair_scan *s, struct repair_comparison c,
+                              struct repair_progress *p);
 
 #endif

@@ -13,6 +13,8 @@ struct run {
     bool is_long;               /* it counts against the lanes for long runs */
     bool probes;                /* a folder with the GUID `probe` is made first */
     struct uuid probe;
+    const struct buffer *unreadable; /* the messages to leave out (deletion_filter_rules) */
+    bool lacks_folders;              /* see MailBegin */
     struct prune_bounds prune;
     struct repair_progress repair;
     uint64_t started_ms;
@@ -20,7 +22,7 @@ struct run {
     bool began;                     /* the gate has agreed, so the copy may have changed */
     struct repair_progress reached; /* REPAIR_NONE: the gate did not take part in it */
     enum mail_way way;
-    struct dsync_mailbox mailbox; /* of a run to the home */
+    struct dsync_mailbox mailbox; /* of any other way than MAIL_TO_COPY */
     enum mail_end end;
     char why[RELAY_TEXT_MAX + 1];
 };

@@ -111,6 +111,7 @@ void schedule_forget(struct schedule *s, struct copy_user *u)
     schedule_forget_state(s, u);
     *u = (struct copy_user){.name = u->name,
                             .important = u->important,
+                            .unreadable = u->unreadable,
                             .state = u->state == COPY_RUNS ? COPY_RUNS : COPY_IDLE};
 }
 
@@ -168,11 +169,14 @@ struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint6
     bool repairs = u->repair.kind != REPAIR_NONE;
     *out_run = (struct run){.user = u->name,
                             .state = &u->dsync,
+                            .unreadable = &u->unreadable,
+                            .lacks_folders = !u->has_folders,
                             .is_long = from >= COPY_LONG_FIRST,
                             .probes = !s->apart || u->storage == STORAGE_SAME ||
                                       (repairs && u->storage != STORAGE_APART),
                             .started_ms = now_ms};
-    if (!undeletes_here(u) && (u->verify_ms == 0 || u->repair.step != REPAIR_TIDY)) {
+    if (!undeletes_here(u) && now_ms >= u->repair_ms &&
+        (u->verify_ms == 0 || u->repair.step != REPAIR_TIDY)) {
         out_run->repair = u->repair;
     }
     if (u->deletions == DELETIONS_DUE && now_ms >= u->prune_ms && !repairs) {
@@ -208,6 +212,11 @@ static void keep_state(struct schedule *s, struct copy_user *u, struct buffer *s
     }
 }
 
+static bool is_stuck(const struct copy_user *u)
+{
+    return u->repair_failures >= SCHEDULE_PROBLEM_FAILURES;
+}
+
 static struct schedule_step failed(struct schedule *s, struct copy_user *u, const struct run *r,
                                    uint64_t now_ms)
 {
@@ -219,9 +228,18 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
                                       has_mail ? SCHEDULE_PATIENCE_MAIL_MS : UINT32_MAX);
     u->again = false;
     wait_until(s, u, u->rest_until_ms, now_ms);
-    return (struct schedule_step){
-        .problem = u->failures >= SCHEDULE_PROBLEM_FAILURES ? PROBLEM_BEGINS : PROBLEM_STAYS,
-        .cause = r->end};
+    struct schedule_step step = {.read = r->began && r->end == MAIL_END_FAILED && u->failures == 2,
+                                 .problem = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u)
+                                                ? PROBLEM_BEGINS
+                                                : PROBLEM_STAYS,
+                                 .cause = r->end};
+    if (r->repair.kind != REPAIR_NONE && r->end == MAIL_END_FAILED &&
+        ++u->repair_failures >= SCHEDULE_PROBLEM_FAILURES) {
+        u->repair_ms = now_ms + patience_ms(u->repair_failures - 1);
+        step.problem = PROBLEM_BEGINS;
+        step.cause = MAIL_END_NOT_REPAIRED;
+    }
+    return step;
 }
 
 /* The copy was asked to follow deletions. Only the record knows whether it has. */
@@ -241,8 +259,9 @@ static struct schedule_step copied(struct schedule *s, struct copy_user *u, cons
 {
     uint64_t rest_ms =
         took_ms > SCHEDULE_SHORT_MS ? (took_ms - SCHEDULE_SHORT_MS) * SCHEDULE_REST : 0;
-    struct schedule_step step = {
-        .problem = u->failures >= SCHEDULE_PROBLEM_FAILURES ? PROBLEM_ENDS : PROBLEM_STAYS};
+    struct schedule_step step = {.problem = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u)
+                                                ? PROBLEM_ENDS
+                                                : PROBLEM_STAYS};
     bool again = u->again, unseen = u->digest != 0 && !has_seen(u, u->digest);
     bool first =
         u->copied_ms == 0; /* the copy may have deletions to follow from before our start */
@@ -270,7 +289,9 @@ static struct schedule_step repaired(struct schedule *s, struct copy_user *u, co
 {
     bool same_order =
         u->repair.kind == r->repair.kind && u->repair.ordered_ms == r->repair.ordered_ms;
+    bool was_stuck = is_stuck(u);
     schedule_forget_state(s, u);
+    u->repair_failures = 0;
     if (same_order && r->repair.step == REPAIR_TIDY && r->way == MAIL_TO_COPY) {
         u->comparisons = u->prunes = 0;
         (void)copied(s, u, r, 0, now_ms);
@@ -286,11 +307,11 @@ static struct schedule_step repaired(struct schedule *s, struct copy_user *u, co
     if (r->way == MAIL_TO_COPY) {
         u->verify_ms = now_ms;
     } else {
-        u->rest_until_ms =
-            now_ms + (r->way == MAIL_LOST || r->way == MAIL_KEPT ? 0 : SCHEDULE_REPORT_MS);
+        u->rest_until_ms = now_ms + (r->way == MAIL_STRANDED ? SCHEDULE_REPORT_MS : 0);
         wait_until(s, u, u->rest_until_ms, now_ms);
     }
-    return (struct schedule_step){.look = true};
+    return (struct schedule_step){.look = true,
+                                  .problem = was_stuck ? PROBLEM_ENDS : PROBLEM_STAYS};
 }
 
 struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, const struct run *r,
@@ -400,16 +421,19 @@ static void take_mailbox(struct copy_facts *f, const Mq__Mailbox *m, const Mq__Q
     const Mq__StoreCursor *home = user_record_store(m, f->home),
                           *copy = user_record_store(m, f->copy);
     f->held |= m->held_messages > 0 && (home != NULL || copy != NULL);
-    if (home != NULL && home->sole_messages > 0) {
+    /* A damaged message makes the other one the only one. The reader names these. */
+    uint64_t home_damaged = home != NULL ? home->damaged : 0;
+    if (home != NULL && home->sole_messages > home_damaged + (copy != NULL ? copy->damaged : 0)) {
         f->lacks |= is_old(copy != NULL ? copy->missing_ms : home->reported_ms, page);
     }
     if (copy == NULL) {
         return;
     }
     f->surplus |= copy->deleted > 0 || m->deleted_ms != 0;
-    f->strays |= copy->sole_messages > 0 || (home == NULL && strcmp(m->name, "INBOX") != 0);
+    f->strays |=
+        copy->sole_messages > home_damaged || (home == NULL && strcmp(m->name, "INBOX") != 0);
     f->diverged |=
-        copy->diverged > 0 || (copy->sole_messages > 0 &&
+        copy->diverged > 0 || (copy->sole_messages > home_damaged &&
                                is_old(home != NULL ? home->missing_ms : copy->reported_ms, page));
 }
 
@@ -491,7 +515,12 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
     }
     bool unconfirmed = u->repair.kind != REPAIR_NONE && u->state == COPY_IDLE &&
                        u->verify_ms == 0 && now_ms >= u->ended_ms + SCHEDULE_SETTLE_MS;
-    if (repair_adopt(&u->repair, &f->ordered) || unconfirmed) {
+    bool ordered = repair_adopt(&u->repair, &f->ordered);
+    if (ordered) {
+        u->repair_failures = 0;
+        u->repair_ms = 0;
+    }
+    if (ordered || unconfirmed) {
         schedule_forget_state(s, u);
         wake(s, u, now_ms);
     }
@@ -509,8 +538,8 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
                           : settled_ms > now_ms ? settled_ms
                                                 : now_ms + SCHEDULE_SETTLE_MS);
     }
-    if (u->failures < SCHEDULE_PROBLEM_FAILURES && !u->not_kept && !undeletes) {
-        bool diverged = f->diverged && !f->held;
+    if (u->failures < SCHEDULE_PROBLEM_FAILURES && !u->not_kept && !undeletes && !is_stuck(u)) {
+        bool diverged = f->diverged && !f->held && u->repair.kind == REPAIR_NONE;
         step.problem = lacks || diverged ? PROBLEM_BEGINS : PROBLEM_ENDS;
         step.cause = diverged ? MAIL_END_DIVERGED : MAIL_END_DONE;
     }

@@ -70,6 +70,7 @@ enum copy_reason { /* the most urgent first */
 
 struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     const char *name; /* borrowed */
+    bool has_folders; /* set by the owner: its last visit found all mailboxes of the record */
     bool important;   /* set by the owner */
     /* Runs: */
     enum copy_state state;
@@ -86,6 +87,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     uint64_t copied_ms;     /* the end of the last good run; 0: none yet */
     struct buffer dsync;    /* the state of the last run */
     enum copy_storage storage;
+    struct buffer unreadable; /* set by the owner; see struct run */
     /* Checks: */
     struct list checks;
     uint64_t check_ms;    /* of the next one; 0: in turn */
@@ -99,9 +101,11 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     bool not_kept;     /* the last try ended with MAIL_END_NOT_KEPT */
     /* Repairs: */
     struct repair_progress repair;
-    uint64_t undeleted_ms; /* ordered_ms of the last undelete whose part in this store is done */
-    uint64_t undelete_ms;  /* after a failure of that part: when it is tried again */
-    uint64_t verify_ms;    /* its last step waits for a visit from this time on; 0: it does not */
+    unsigned repair_failures; /* in a row */
+    uint64_t repair_ms;       /* after many of them, runs are normal ones until then */
+    uint64_t undeleted_ms;    /* ordered_ms of the last undelete whose part in this store is done */
+    uint64_t undelete_ms;     /* after a failure of that part: when it is tried again */
+    uint64_t verify_ms; /* its last step waits for a visit from this time on; 0: it does not */
 };
 
 struct schedule {
@@ -131,6 +135,7 @@ enum schedule_problem { PROBLEM_STAYS, PROBLEM_ENDS, PROBLEM_BEGINS };
 struct schedule_step { /* what the caller has to do */
     bool look;         /* visit the user, and then call schedule_looked() */
     bool undelete;     /* bring back what this store has kept, and call schedule_undeleted() */
+    bool read;         /* Dovecot may be unable to read a message: find out which */
     bool confirm;      /* tell the record that the repair is done */
     enum schedule_problem problem;
     enum mail_end cause; /* of a problem that begins. DONE: the record says what no run did */

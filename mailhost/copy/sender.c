@@ -65,7 +65,6 @@ static void both_ended(struct sender *r)
                                                   .home = r->config->store,
                                                   .mailbox = run->mailbox.guid,
                                                   .below_uid = UINT32_MAX,
-                                                  .deleted_too = run->repair.kind == REPAIR_RESTORE,
                                                   .deleted_ms = run->repair.undelete.since_ms});
     } else {
         over(r, d->end == DSYNC_OK ? NULL : d->why);
@@ -125,6 +124,11 @@ static void on_dsync_ended(struct dsync *d)
     struct sender *r = sender_of(d);
     if (r->state == SENDER_PROBES && d->end == DSYNC_OK && r->connected) {
         ask_gate(r);
+    } else if (d->task == DSYNC_KEEP && d->end == DSYNC_OK && r->stranded.surplus.n > 0) {
+        if (dsync_start(d, DSYNC_REPLACE, r->run.user, &r->run.mailbox, r->stranded.surplus.text) !=
+            OK) {
+            over(r, "the damaged messages could not be removed");
+        }
     } else if (r->state == SENDER_PROBES || r->state == SENDER_KEEPS) {
         over(r, d->end == DSYNC_OK ? NULL : d->why);
     } else if (r->state == SENDER_STOPS) {
@@ -141,9 +145,10 @@ static enum status start_dsync(struct sender *r)
     const struct run *run = &r->run;
     struct dsync *d = &r->relay.dsync;
     if (run->way != MAIL_TO_COPY) {
-        return dsync_start(
-            d, run->way == MAIL_LOST ? DSYNC_RESTORE : DSYNC_PULL, run->user,
-            run->way == MAIL_STRANDED || run->way == MAIL_KEPT ? NULL : &run->mailbox, NULL);
+        enum dsync_task task = run->way == MAIL_REFILL ? DSYNC_PUSH
+                               : run->way == MAIL_LOST ? DSYNC_RESTORE
+                                                       : DSYNC_PULL;
+        return dsync_start(d, task, run->user, &run->mailbox, NULL);
     }
     bool repairs = run->reached.kind != REPAIR_NONE;
     /* A run without a state follows a failure or a restart, which may have left a probe behind. */
@@ -164,6 +169,8 @@ static void ask_gate(struct sender *r)
     m.repair = &repair;
     m.deleted_ms = r->run.prune.deleted_ms;
     m.gained_ms = r->run.prune.gained_ms;
+    m.unreadable = (ProtobufCBinaryData){r->run.unreadable->size, r->run.unreadable->data};
+    m.lacks_folders = r->run.lacks_folders;
     m.probe = (ProtobufCBinaryData){sizeof(r->run.probe), r->run.probe.bytes};
     enter(r, SENDER_ASKS);
     relay_begin(&r->relay, &m);
@@ -180,6 +187,7 @@ static bool read_folder(const Mq__MailFolder *f, struct dsync_mailbox *out)
                                   .messages = f->messages,
                                   .subscribed = f->subscribed != 0};
     memcpy(out->guid.bytes, f->guid.data, sizeof(out->guid));
+    out->source = out->guid;
     snprintf(out->name, sizeof(out->name), "%s", f->name);
     return true;
 }
@@ -320,8 +328,9 @@ void sender_start(struct sender *r, const struct run *run)
 
 void sender_tick(struct sender *r)
 {
-    bool moves =
-        r->state == SENDER_ASKS ? r->run.repair.kind != REPAIR_NONE : r->run.prune.deleted_ms != 0;
+    bool moves = r->state == SENDER_ASKS
+                     ? r->run.repair.kind != REPAIR_NONE
+                     : r->run.prune.deleted_ms != 0 || r->run.way == MAIL_REFILL;
     if ((r->state == SENDER_ASKS || r->state == SENDER_ENDS) &&
         r->loop->now_ms - r->since_ms > (moves ? DSYNC_MOVE_MS : SENDER_ANSWER_MS_MAX)) {
         sender_hang_up(r, "the other feed does not answer");

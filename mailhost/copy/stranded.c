@@ -9,46 +9,59 @@ static void next_step(struct stranded *s, enum status status);
 
 /* ---- what the home has and had ---- */
 
-static struct uuid hash_of(struct bytes guid)
+/* Facts about a GUID. A UID is a fact, too: the home has or had the message under it. */
+#define FACT_AT_HOME (UINT64_C(1) << 32) /* it need not go there */
+#define FACT_COPIED  (UINT64_C(2) << 32) /* the copy needs no other message with this GUID */
+
+static struct uuid hash_of(struct bytes guid, uint64_t fact)
 {
     char text[MESSAGE_GUID_MAX + 1];
     struct uuid hash;
-    XXH128_hash_t h = XXH3_128bits(text, message_guid(guid, text));
+    XXH128_hash_t h = XXH3_128bits_withSeed(text, message_guid(guid, text), fact);
     memcpy(hash.bytes, &h, sizeof(hash.bytes));
     return hash;
 }
 
-static enum status add_known(struct stranded *s, struct bytes guid)
+static void know(struct stranded *s, struct bytes guid, uint64_t fact)
 {
-    struct uuid hash = hash_of(guid);
-    return buffer_append(&s->known, &hash, sizeof(hash));
+    struct uuid hash = hash_of(guid, fact);
+    s->failed = s->failed != OK ? s->failed : buffer_append(&s->known, &hash, sizeof(hash));
 }
 
-static bool has_store(const Mq__MessageRow *m, const char *store)
+static void take_row(struct stranded *s, const Mq__MessageRow *m)
 {
-    size_t i = 0;
-    while (i < m->n_stores && strcmp(m->stores[i], store) != 0) {
-        i++;
+    struct bytes guid = {m->message->guid.data, m->message->guid.len};
+    const char *here = s->config->store;
+    bool at_home = uuid_zero(&s->q.source), home = user_record_has(m, s->q.home);
+    bool home_damaged = user_record_damaged(m, s->q.home) && !m->disputed;
+    bool copy_damaged = !at_home && user_record_damaged(m, here) && !m->disputed;
+    bool copy = user_record_has(m, here) && !copy_damaged;
+    bool wanted = m->expunged && s->q.deleted_ms != 0 &&
+                  (uint64_t)m->message->internal_date >= s->q.deleted_ms;
+    bool sound = home && !home_damaged && !m->expunged, deleted = home && m->expunged && !wanted;
+    s->gap |= sound && !copy && m->message->uid < s->q.copy_uidnext;
+    if (copy_damaged || deleted || (sound && uuid_zero(&s->q.staged))) {
+        know(s, guid, FACT_AT_HOME);
     }
-    return i < m->n_stores;
+    if (deleted || (sound && copy)) {
+        know(s, guid, FACT_COPIED);
+    }
+    if (home) {
+        know(s, guid, m->message->uid);
+    }
+    if (at_home && home_damaged && s->damage_n < STRANDED_MAX) {
+        s->damage[s->damage_n++] =
+            (struct stranded_damage){hash_of(guid, 0), m->message->uid, false};
+    }
 }
 
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct stranded *s = r->arg;
-    enum status status = OK;
-    for (size_t i = 0; i < result->n_messages && status == OK; i++) {
-        const Mq__MessageRow *m = result->messages[i];
-        bool wanted = m->expunged && s->q.deleted_too &&
-                      (uint64_t)m->message->internal_date >= s->q.deleted_ms;
-        bool home = has_store(m, s->q.home) && !wanted;
-        s->gap = s->gap || (home && !m->expunged && m->message->uid < s->q.copy_uidnext &&
-                            !has_store(m, s->config->store));
-        ProtobufCBinaryData guid = m->message->guid;
-        status = home ? add_known(s, (struct bytes){guid.data, guid.len}) : OK;
+    for (size_t i = 0; i < result->n_messages; i++) {
+        take_row(s, result->messages[i]);
     }
-    s->failed = status;
-    return status == OK;
+    return s->failed == OK;
 }
 
 static void on_record(struct user_record *r, enum status status)
@@ -64,20 +77,30 @@ static int compare_hashes(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct uuid));
 }
 
-static enum status look_for(struct stranded *s, uint32_t uid, struct bytes guid)
+static bool knows(const struct stranded *s, struct bytes guid, uint64_t fact)
 {
-    struct uuid hash = hash_of(guid);
-    bool known = s->known.size > 0 && bsearch(&hash, s->known.data, s->known.size / sizeof(hash),
-                                              sizeof(hash), compare_hashes) != NULL;
+    struct uuid hash = hash_of(guid, fact);
+    return s->known.size > 0 && bsearch(&hash, s->known.data, s->known.size / sizeof(hash),
+                                        sizeof(hash), compare_hashes) != NULL;
+}
+
+static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
+{
+    bool known = knows(s, guid, FACT_AT_HOME);
+    struct uuid hash = hash_of(guid, 0);
     if (uid >= s->q.below_uid && !known) {
         s->unsure = true;
-        return OK;
+        return;
     }
     s->highest_uid = uid;
-    if (!known && s->uids.n < STRANDED_MAX) {
-        (void)uid_set_add(&s->uids, uid);
+    s->compared++;
+    bool goes = known || (s->uids.n < STRANDED_MAX && uid_set_add(&s->uids, uid));
+    for (uint32_t i = 0; i < s->damage_n; i++) {
+        s->damage[i].came |= goes && uuid_equal(&s->damage[i].hash, &hash);
     }
-    return OK;
+    if (!uuid_zero(&s->q.source) && knows(s, guid, FACT_COPIED) && !knows(s, guid, uid)) {
+        (void)uid_set_add(&s->surplus, uid);
+    }
 }
 
 /* ---- the lists of Dovecot ---- */
@@ -85,7 +108,16 @@ static enum status look_for(struct stranded *s, uint32_t uid, struct bytes guid)
 static enum status on_message(struct message_list *l, uint32_t uid, struct bytes guid)
 {
     struct stranded *s = l->arg;
-    return s->step == STRANDED_HOME ? add_known(s, guid) : look_for(s, uid, guid);
+    bool damaged = false;
+    for (uint32_t i = 0; i < s->damage_n; i++) {
+        damaged |= s->damage[i].uid == uid;
+    }
+    if (s->step == STRANDED_COPY) {
+        look_for(s, uid, guid);
+    } else if (!damaged) {
+        know(s, guid, FACT_AT_HOME);
+    }
+    return s->failed;
 }
 
 static void on_listed(struct message_list *l, enum status status)
@@ -118,6 +150,11 @@ static void finish(struct stranded *s, enum status status)
 {
     s->step = STRANDED_IDLE;
     buffer_deinit(&s->known);
+    for (uint32_t i = 0; i < s->damage_n; i++) {
+        if (s->damage[i].came) {
+            (void)uid_set_add(&s->surplus, s->damage[i].uid);
+        }
+    }
     s->done(s, status);
 }
 
@@ -126,9 +163,9 @@ static void next_step(struct stranded *s, enum status status)
     bool at_home = uuid_zero(&s->q.source);
     if (status != OK || s->step == STRANDED_COPY) {
         finish(s, status);
-    } else if (s->step == STRANDED_RECORD && at_home) {
+    } else if (s->step == STRANDED_RECORD && (at_home || !uuid_zero(&s->q.staged))) {
         s->step = STRANDED_HOME;
-        list(s, &s->q.mailbox);
+        list(s, at_home ? &s->q.mailbox : &s->q.staged);
     } else {
         s->step = STRANDED_COPY;
         if (s->known.size > 0) {
@@ -143,10 +180,11 @@ void stranded_find(struct stranded *s, const struct stranded_question *q)
 {
     s->step = STRANDED_RECORD;
     s->q = *q;
-    s->highest_uid = 0;
+    s->highest_uid = s->compared = s->damage_n = 0;
     s->gap = s->unsure = false;
     s->failed = OK;
     memset(&s->uids, 0, sizeof(s->uids));
+    memset(&s->surplus, 0, sizeof(s->surplus));
     buffer_init(&s->known, STRANDED_KNOWN_MAX);
     s->record.uplink = s->uplink;
     s->record.user = q->user;

@@ -1,20 +1,20 @@
-/* Mail that a copy has, and the home lacks. For example, a site was lost with its last messages,
- * its users got another home, and then its store came back as the copy.
+/* Compares one mailbox of a copy with its home, for a repair (repair.h). A request.
  *
- * A repair (repair.h) brings this mail home, one mailbox at a time:
+ * A message is *stranded* if the copy has it, and the home lacks it. For example, a site was lost
+ * with its last messages, its users got another home, and then its store came back as the copy. Or
+ * the message is lost or damaged at home. Such mail takes this way:
  *
  *   gate     finds the messages, and copies them into the folder WORK_REJOIN of its own store
  *   copier   pulls this folder, and moves its messages to where they belong. Dovecot at home gives
  *            them their UIDs, as it does with all new mail
- *   later    the record knows that the home has them. Then the next normal run makes the copy equal
+ *   later    a normal run has copied them under these UIDs. The old ones are *surplus* then
  *
- * The messages stay in their old place until that last run. So after any failure all begins again,
- * and the next run removes the folder on each side.
+ * The messages stay in their old place until that end. So after any failure all begins again, and
+ * the next run removes the folder on each side.
  *
- * This request finds the messages. It compares GUIDs, because the UIDs mean nothing here. A message
- * is stranded if the home does not have it, and has not deleted it either. So no deleted mail comes
- * back. At home the record may be some seconds old. So Dovecot is asked, too, and nothing comes
- * twice. */
+ * The request compares GUIDs, because the UIDs mean nothing here. A message that the home has
+ * deleted is not stranded, so no deleted mail comes back. The record may be some seconds old. So
+ * the home asks its Dovecot, too, and nothing comes twice. */
 #ifndef MQ_MAILHOST_COPY_STRANDED_H
 #define MQ_MAILHOST_COPY_STRANDED_H
 
@@ -22,8 +22,8 @@
 #include "mailhost/base/uid_set.h"
 #include "mailhost/cluster/user_record.h"
 
-#define STRANDED_MAX       500u                  /* at a time; the next run finds the others */
-#define STRANDED_KNOWN_MAX (64u * 1024u * 1024u) /* for 4 million messages */
+#define STRANDED_MAX       500u                   /* at a time; the next run finds the others */
+#define STRANDED_KNOWN_MAX (192u * 1024u * 1024u) /* for 4 million messages */
 
 enum stranded_step {
     STRANDED_IDLE,
@@ -36,10 +36,16 @@ struct stranded_question {
     const char *user, *home; /* home: the store. Both are borrowed until done() */
     struct uuid mailbox;     /* at home */
     struct uuid source;      /* has the messages to compare. Zero: WORK_REJOIN, at home */
+    struct uuid staged;      /* not zero: this folder counts in place of what the home has */
     uint32_t below_uid;      /* later messages are left out */
     uint32_t copy_uidnext;   /* as the record has it; for `gap` */
-    bool deleted_too;        /* also messages that the home has deleted */
-    uint64_t deleted_ms;     /* but only those that it has deleted since this time */
+    uint64_t deleted_ms;     /* not 0: what the home has deleted since then is stranded, too */
+};
+
+struct stranded_damage {
+    struct uuid hash; /* of its GUID */
+    uint32_t uid;
+    bool came; /* the work folder has this message */
 };
 
 struct stranded {
@@ -51,14 +57,20 @@ struct stranded {
     void *arg;
     /* For done(). */
     struct uid_set uids;
-    uint32_t highest_uid; /* of all that were compared; 0: there were none */
-    bool unsure;          /* a message that the home may lack was left out */
-    bool gap; /* the copy lacks a message of the home, and has given out its UID or a later one */
+    struct uid_set surplus; /* at home: the damaged messages that the work folder replaces */
+    uint32_t highest_uid;   /* of all that were compared; 0: there were none */
+    uint32_t compared;      /* how many these are */
+    bool unsure;            /* a message that the home may lack was left out */
+    /* A message of the home is damaged in the copy. Or the copy lacks it, and has given out its UID
+     * or a later one. */
+    bool gap;
 
     enum stranded_step step;
     enum status failed; /* while the record was read */
     struct stranded_question q;
-    struct buffer known; /* hashes of GUIDs, sorted for the last step */
+    struct buffer known;                         /* hashes of facts, sorted for the last step */
+    struct stranded_damage damage[STRANDED_MAX]; /* at home */
+    uint32_t damage_n;
     struct user_record record;
     struct message_list *list; /* NULL: none is under way */
 };

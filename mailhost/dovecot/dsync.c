@@ -253,7 +253,7 @@ static void open_stream(struct dsync *d, int fd, size_t size)
         fail(d, uv_strerror(r));
         return;
     }
-    if (d->task != DSYNC_COPY) {
+    if (d->task != DSYNC_COPY && d->task != DSYNC_REFILL) {
         struct ucred peer = {0};
         getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &(socklen_t){sizeof(peer)});
         d->peer = peer.pid;

@@ -89,7 +89,6 @@ static const struct {
                            false,
                            {"-f", "tab", "fetch", "-u", THE_USER, "uid guid", "mailbox",
                             ("*" WORK_REJOIN)}},
-    [DOVEADM_BASE_DIR] = {false, false, {"config", "-h", "base_dir"}},
     [DOVEADM_SETTINGS] = {false, false, {"config", "-n"}},
     [DOVEADM_PUBLIC] = {true,
                         false,

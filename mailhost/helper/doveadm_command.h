@@ -34,7 +34,6 @@ enum doveadm_ask {
     DOVEADM_STATUS_ALL, /* the same for the users in a file, one a line */
     DOVEADM_SUBSCRIBED, /* which mailboxes the users in a file have subscribed */
     DOVEADM_SESSION,    /* an IMAP session of a user; the file has its settings, each with a NUL */
-    DOVEADM_BASE_DIR,   /* where Dovecot's sockets are */
     DOVEADM_MESSAGES,   /* UID and GUID of each message in `mailbox` of a user */
     DOVEADM_REJOINING,  /* the same for WORK_REJOIN */
     DOVEADM_SETTINGS,   /* those that somebody has changed, of all parts of Dovecot */

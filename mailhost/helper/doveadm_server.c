@@ -18,9 +18,10 @@
 
 #include "base/clock.h"
 
-#define CONNECT_S   30 /* while Dovecot's queue of new connections is full */
-#define COMMAND_MAX (DSYNC_STATE_MAX + 16384u)
-#define HELLO       "VERSION\tdoveadm-server\t1\t0\n" /* minor 0: nothing is multiplexed */
+#define CONNECT_S       30 /* while Dovecot's queue of new connections is full */
+#define COMMAND_MAX     (DSYNC_STATE_MAX + 16384u)
+#define SPAWN_WORDS_MAX 16u
+#define HELLO           "VERSION\tdoveadm-server\t1\t0\n" /* minor 0: nothing is multiplexed */
 
 /* Inside a word Dovecot writes these bytes as \001 and a letter. */
 static const char special[] = "\001\t\r\n", letters[] = "1trn";
@@ -89,36 +90,53 @@ static bool write_all(int fd, const char *text, size_t size)
 
 /* ---- the connection ---- */
 
-/* Asks doveadm for base_dir. */
-static bool find_base(struct doveadm_server *s)
+static pid_t spawn(const struct feed_config *config, const char *const *words, int from, int to)
 {
-    struct doveadm_question q = {.ask = DOVEADM_BASE_DIR};
+    const char *argv[SPAWN_WORDS_MAX + 1] = {config->doveadm, "-c", config->doveadm_config};
+    size_t n = config->doveadm_config[0] != '\0' ? 3 : 1;
     posix_spawn_file_actions_t actions;
-    const char **argv = doveadm_command(s->config, &q, -1);
-    size_t n = 0;
-    ssize_t got = 1;
-    int ends[2];
     pid_t pid;
-    if (argv == NULL || pipe2(ends, O_CLOEXEC) != 0) {
-        free(argv);
-        return false;
+    while (*words != NULL && n < SPAWN_WORDS_MAX) {
+        argv[n++] = *words++;
     }
+    argv[n] = NULL;
     posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+    if (from != STDOUT_FILENO) {
+        posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    }
+    posix_spawn_file_actions_adddup2(&actions, to, from);
     bool started = posix_spawn(&pid, argv[0], &actions, NULL, (char **)argv, environ) == 0;
     posix_spawn_file_actions_destroy(&actions);
-    free(argv);
+    return started ? pid : -1;
+}
+
+bool doveadm_server_spawn(struct doveadm_server *s, const char *const *words, int fd, char *out,
+                          size_t size)
+{
+    char rest[256];
+    size_t n = 0;
+    int ends[2], status = -1;
+    out[0] = '\0';
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        return false;
+    }
+    pid_t pid = spawn(s->config, words, fd, ends[1]);
     close(ends[1]);
-    while (started && got > 0 && n < sizeof(s->base) - 1) {
+    for (ssize_t got = 1; pid > 0 && got > 0;) {
+        bool full = n == size - 1;
         doveadm_server_wait(s, ends[0], -1, -1);
-        got = read(ends[0], s->base + n, sizeof(s->base) - 1 - n);
-        n += got > 0 ? (size_t)got : 0;
+        got = read(ends[0], full ? rest : out + n, full ? sizeof(rest) : size - 1 - n);
+        n += got > 0 && !full ? (size_t)got : 0;
     }
     close(ends[0]);
-    if (started) {
-        waitpid(pid, NULL, 0);
-    }
-    s->base[n] = '\0';
+    out[n] = '\0';
+    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
+}
+
+static bool find_base(struct doveadm_server *s)
+{
+    (void)doveadm_server_spawn(s, WORDS("config", "-h", "base_dir"), STDOUT_FILENO, s->base,
+                               sizeof(s->base));
     s->base[strcspn(s->base, "\n")] = '\0';
     return s->base[0] == '/';
 }
@@ -270,6 +288,25 @@ bool doveadm_server_receive(struct doveadm_server *s)
 bool doveadm_server_run(struct doveadm_server *s, const char *const *words)
 {
     return doveadm_server_send(s, words) && doveadm_server_receive(s);
+}
+
+/* The values have no line feed, so the first one begins the last line. */
+bool doveadm_server_stream(struct doveadm_server *s, const char *const *words,
+                           void (*take)(void *arg, const char *data, size_t size), void *arg)
+{
+    const char *end = NULL;
+    if (!doveadm_server_send(s, words)) {
+        return false;
+    }
+    while (end == NULL) {
+        s->answer_n = 0;
+        if (!read_answer(s, s->fd, ANSWER_MAX)) {
+            return lost(s);
+        }
+        end = memchr(s->answer, '\n', s->answer_n);
+        take(arg, s->answer, end != NULL ? (size_t)(end - s->answer) : s->answer_n);
+    }
+    return doveadm_server_receive(s);
 }
 
 /* Dovecot answers {"USER":{"FIELD":"VALUE"}}. A quote inside a name is escaped. Returns "" if the

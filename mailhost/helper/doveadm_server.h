@@ -43,6 +43,13 @@ struct doveadm_account { /* as which Dovecot opens the mail of a user */
 
 /* Sends a command, and reads its answer. words: ends with NULL. */
 bool doveadm_server_run(struct doveadm_server *s, const char *const *words);
+/* The same for an answer of any size. take() gets its values in pieces, still escaped. */
+bool doveadm_server_stream(struct doveadm_server *s, const char *const *words,
+                           void (*take)(void *arg, const char *data, size_t size), void *arg);
+/* Runs the program doveadm instead, which keeps no deleted mail and prints its errors. `out` gets
+ * the beginning of what it writes to `fd`, as a string. false: it has failed. */
+bool doveadm_server_spawn(struct doveadm_server *s, const char *const *words, int fd, char *out,
+                          size_t size);
 /* The next value of the answer; valid until the next command. NULL: there is none. */
 const char *doveadm_server_value(struct doveadm_server *s);
 /* The same for any answer, which it changes. at: 0 at first. */

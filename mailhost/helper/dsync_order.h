@@ -19,8 +19,10 @@ enum dsync_task {
     /* Runs of dsync: */
     DSYNC_COPY,    /* this store has the user's copy. It must not have the mailbox `guid` */
     DSYNC_HOME,    /* it is the home. The text is the state in base64, or empty */
-    DSYNC_PULL,    /* the home gets the mailbox `guid` of the copy, or WORK_REJOIN if that is 0 */
+    DSYNC_PULL,    /* the home gets WORK_REJOIN of the copy */
     DSYNC_RESTORE, /* the home gets a mailbox back. Without a run if it has the mailbox */
+    DSYNC_PUSH,    /* the home sends all of the mailbox `guid` */
+    DSYNC_REFILL,  /* the copy takes that in a work folder with the GUID `staged` */
     /* No runs: */
     DSYNC_CONNECT, /* connects to Dovecot. It has no answer */
     DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
@@ -31,14 +33,16 @@ enum dsync_task {
     /* No runs (work_folder.h). The text has UIDs, as IMAP writes them: */
     DSYNC_LEND,
     DSYNC_KEEP,
-    DSYNC_DISCARD,
-    DSYNC_RENEW,
+    DSYNC_REPLACE,
+    DSYNC_SWAP,
     DSYNC_PRUNE,        /* the messages go to the kept mail (kept.h) */
     DSYNC_PRUNE_FOLDER, /* the same, and then the mailbox goes if it is empty */
     /* No runs (undelete.h): */
     DSYNC_UNDELETE_LEND, /* the text of DSYNC_OK is a struct dsync_mailbox */
     DSYNC_UNDELETE_KEEP,
     DSYNC_UNDELETE_HERE,
+    DSYNC_FLAGS, /* no run. The messages in the text get the flags in `name`, and no others */
+    DSYNC_READ,  /* no run (reader.h). The text has UIDs; that of DSYNC_OK is a struct reading */
     DSYNC_TASKS
 };
 
@@ -48,6 +52,7 @@ enum dsync_tidy { TIDY_NOTHING, TIDY_PROBE, TIDY_REJOIN, TIDY_ALL };
 struct dsync_mailbox {
     struct uuid guid;
     struct uuid source; /* its GUID in the copy. That differs only for a stray INBOX */
+    struct uuid staged; /* that of the work folder which will take its place */
     uint32_t uidvalidity, uidnext;
     uint64_t modseq, messages;
     uint8_t subscribed;

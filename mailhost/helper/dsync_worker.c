@@ -15,6 +15,7 @@
 #include "base/list.h"
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/kept.h"
+#include "mailhost/helper/reader.h"
 #include "mailhost/helper/undelete.h"
 #include "mailhost/helper/work_folder.h"
 
@@ -28,7 +29,8 @@ struct worker {
     struct doveadm_server dovecot;
     struct sockaddr_un door; /* where Dovecot connects to; no path: it is closed */
     int door_fd;
-    char silence[24];                /* seconds after which dsync gives up */
+    char silence[24]; /* seconds after which dsync gives up */
+    struct reading reading;
     uint64_t resolved[RESOLVED_MAX]; /* hashes of names that Dovecot resolves to themselves */
 };
 
@@ -151,16 +153,13 @@ static bool run_home(struct worker *w, const struct dsync_order *o, const char *
     return run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", state, full));
 }
 
-static bool pull(struct doveadm_server *s, const struct dsync_order *o)
+/* One whole mailbox, which comes home unless the task is DSYNC_PUSH. */
+static bool run_mailbox(struct doveadm_server *s, const struct dsync_order *o)
 {
-    struct worker *w = container_of(s, struct worker, dovecot);
     char guid[UUID_TEXT_SIZE];
-    if (uuid_zero(&o->mailbox.guid)) {
-        work_folder_remove(s, o, WORK_REJOIN);
-        return run_sync(w, o, WORDS("-R", "-m", work_folder_name(o, WORK_REJOIN).text, "-s", ""));
-    }
     uuid_format(&o->mailbox.guid, guid);
-    return run_sync(w, o, WORDS("-R", "-g", guid, "-s", ""));
+    return run_sync(container_of(s, struct worker, dovecot), o,
+                    WORDS(o->task == DSYNC_PUSH ? "-f" : "-R", "-g", guid, "-s", ""));
 }
 
 /* Dovecot may take the name for that of another user, who is at home here. */
@@ -184,7 +183,9 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
     struct folder_name probe = {""};
     char user[sizeof(o->user) + 2];
     if (!is_own_name(w) ||
-        (!uuid_zero(&o->mailbox.guid) && !work_folder_find(s, &o->mailbox.guid, &probe))) {
+        (o->task == DSYNC_REFILL
+             ? !work_folder_stage(s, o)
+             : !uuid_zero(&o->mailbox.guid) && !work_folder_find(s, &o->mailbox.guid, &probe))) {
         return false;
     }
     if (probe.text[0] != '\0') {
@@ -211,6 +212,18 @@ static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *
                  "mailbox-guid", guid, "modseq", modseq));
 }
 
+/* doveadm takes no empty list. */
+static bool replace_flags(struct doveadm_server *s, const struct dsync_mailbox *m, const char *uids)
+{
+    char guid[UUID_TEXT_SIZE];
+    const char *flags = m->name[0] != '\0' ? m->name : "\\Draft";
+    uuid_format(&m->guid, guid);
+    return doveadm_server_run(
+               s, WORDS("flags replace", "--", flags, "mailbox-guid", guid, "uid", uids)) &&
+           (flags == m->name ||
+            doveadm_server_run(s, WORDS("flags remove", flags, "mailbox-guid", guid, "uid", uids)));
+}
+
 /* ---- the worker ---- */
 
 #define IS_STRING(array) (memchr(array, '\0', sizeof(array)) != NULL)
@@ -231,30 +244,31 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
     struct doveadm_server *s = &w->dovecot;
     s->user = o->user;
     if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL || o->task == DSYNC_RESTORE ||
-        o->task >= DSYNC_LEND) {
+        o->task == DSYNC_REFILL || (o->task >= DSYNC_LEND && o->task < DSYNC_FLAGS)) {
         (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
-    }
-    if (o->task == DSYNC_COPY && o->tidy >= TIDY_REJOIN && !doveadm_server_keeps(s)) {
-        return false; /* the end of a repair deletes */
     }
     if (o->tidy >= TIDY_PROBE) {
         work_folder_remove(s, o, WORK_PROBE);
     }
-    if (o->tidy >= TIDY_REJOIN) {
+    if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL) {
         work_folder_remove(s, o, WORK_REJOIN);
     }
     if (o->tidy == TIDY_ALL) {
-        work_folder_remove(s, o, WORK_ASIDE);
+        work_folder_remove(s, o, WORK_REFILL);
     }
     switch ((enum dsync_task)o->task) {
         case DSYNC_COPY:
+        case DSYNC_REFILL:
             return run_copy(w, o);
         case DSYNC_HOME:
             return run_home(w, o, text);
         case DSYNC_PULL:
-            return pull(s, o);
+            return run_sync(w, o,
+                            WORDS("-R", "-m", work_folder_name(o, WORK_REJOIN).text, "-s", ""));
+        case DSYNC_PUSH:
+            return run_mailbox(s, o);
         case DSYNC_RESTORE:
-            return work_folder_restore(s, o, pull);
+            return work_folder_restore(s, o, run_mailbox);
         case DSYNC_LIST:
             return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
         case DSYNC_CHANGES:
@@ -267,10 +281,14 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
             return work_folder_lend(s, o, text);
         case DSYNC_KEEP:
             return work_folder_keep(s, o, text);
-        case DSYNC_DISCARD:
-            return work_folder_discard(s, o, text);
-        case DSYNC_RENEW:
-            return work_folder_renew(s, o, text);
+        case DSYNC_REPLACE:
+            return kept_replace(s, o, text);
+        case DSYNC_SWAP:
+            return work_folder_swap(s, o, text);
+        case DSYNC_FLAGS:
+            return replace_flags(s, &o->mailbox, text);
+        case DSYNC_READ:
+            return reader_read(s, &o->mailbox.guid, text, &w->reading);
         case DSYNC_PRUNE:
         case DSYNC_PRUNE_FOLDER:
             return kept_prune(s, o, text);
@@ -316,7 +334,9 @@ static void work(struct worker *w)
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
     } else if (order.o.task == DSYNC_UNDELETE_LEND) {
         say(w, DSYNC_OK, (const char *)&order.o.mailbox, sizeof(order.o.mailbox), -1);
-    } else if (order.o.task != DSYNC_COPY) {
+    } else if (order.o.task == DSYNC_READ) {
+        say(w, DSYNC_OK, (const char *)&w->reading, sizeof(w->reading), -1);
+    } else if (order.o.task != DSYNC_COPY && order.o.task != DSYNC_REFILL) {
         const char *state = order.o.task == DSYNC_HOME ? doveadm_server_value(s) : NULL;
         say(w, DSYNC_OK, state,
             state == NULL || strlen(state) > DSYNC_STATE_MAX ? 0 : strlen(state), -1);

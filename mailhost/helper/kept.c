@@ -6,11 +6,15 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "mailhost/base/mailbox_name.h"
+#include "mailhost/base/uid_set.h"
+#include "mailhost/helper/reader.h"
 #include "mailhost/helper/work_folder.h"
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
@@ -158,6 +162,50 @@ bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const cha
     }
     if (name.text[0] != '\0') { /* with mail in it, the folder stays, and the record shows that */
         (void)doveadm_server_run(s, WORDS("mailbox delete", "-e", "--", name.text));
+    }
+    return true;
+}
+
+static bool expunge_unreadable(struct doveadm_server *s, const char *guid, const struct reading *r)
+{
+    char uid[16], said[256];
+    bool done = true;
+    for (const struct read_message *x = r->messages; done && x < r->messages + r->n; x++) {
+        snprintf(uid, sizeof(uid), "%u", x->uid);
+        done = x->readable ||
+               doveadm_server_spawn(
+                   s, WORDS("expunge", "-u", s->user, "mailbox-guid", guid, "uid", uid),
+                   STDERR_FILENO, said, sizeof(said)) ||
+               doveadm_server_fail(s, DSYNC_FAILED, "cannot remove a damaged message: %s", said);
+    }
+    return done;
+}
+
+bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+{
+    struct dsync_mailbox box = o->mailbox, *m = &box;
+    box.guid = box.source;
+    mailbox_name_swap_separator(box.name, o->names.separator);
+    static struct uid_set some;
+    static struct reading reading;
+    char guid[UUID_TEXT_SIZE];
+    const char *value;
+    bool done = uids[0] == '\0' || keep(s, m, uids);
+    uuid_format(&m->guid, guid);
+    while (!done) { /* each round removes some messages, or fails */
+        memset(&some, 0, sizeof(some));
+        doveadm_server_disconnect(s);
+        if (!doveadm_server_run(s, WORDS("fetch", "uid", "mailbox-guid", guid, "uid", uids))) {
+            return false;
+        }
+        while (some.n < READER_MESSAGES_MAX && (value = doveadm_server_value(s)) != NULL) {
+            (void)uid_set_add(&some, (uint32_t)strtoul(value, NULL, 10));
+        }
+        done = some.n < READER_MESSAGES_MAX;
+        if (some.n > 0 && !(reader_read(s, &m->guid, some.text, &reading) &&
+                            expunge_unreadable(s, guid, &reading) && keep(s, m, some.text))) {
+            return false;
+        }
     }
     return true;
 }

@@ -28,6 +28,9 @@
 bool kept_prepare(struct doveadm_server *s, int *out_directory);
 /* DSYNC_PRUNE and DSYNC_PRUNE_FOLDER. The name of o->mailbox is as the record has it. */
 bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
+/* The same for messages that a repair has replaced. It destroys those that Dovecot cannot read,
+ * because Dovecot cannot keep them either. The mailbox is `source`, with its name on this host. */
+bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
 /* The name that this mailbox of s->user had when it last lost a message. false: it is not known. */
 bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
                char out[DSYNC_MAILBOX_MAX + 1]);

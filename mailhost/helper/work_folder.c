@@ -6,12 +6,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "base/text.h"
+#include "mailhost/base/uid_set.h"
+#include "mailhost/helper/kept.h"
 #include "mailhost/helper/maildir.h"
 
 #define RUN(s, ...)   doveadm_server_run(s, WORDS(__VA_ARGS__))
 #define WORK_SCRIPTS  WORK_FOLDER "scripts" /* exists until a restored INBOX has its attributes */
+#define LIST_PAGE     10000u                /* messages in one answer */
 #define REPLACE_TRIES 5                     /* while new mail keeps coming */
 
 struct word {
@@ -45,7 +49,8 @@ struct folder_name work_folder_name(const struct dsync_order *o, const char *fol
 }
 
 /* The folder that will replace o->mailbox. Dovecot renames only inside one namespace. */
-static struct folder_name staged_name(const struct doveadm_server *s, const struct dsync_order *o)
+static struct folder_name staged_name(const struct doveadm_server *s, const struct dsync_order *o,
+                                      const char *folder)
 {
     struct setting_list more;
     const char *prefix = o->names.prefix;
@@ -55,7 +60,7 @@ static struct folder_name staged_name(const struct doveadm_server *s, const stru
             prefix = more.items[i];
         }
     }
-    return joined(joined(prefix, WORK_FOLDER).text, hex(&o->mailbox.guid).text);
+    return joined(prefix, folder);
 }
 
 /* ---- questions ---- */
@@ -114,14 +119,18 @@ bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct 
 
 /* ---- single steps ---- */
 
-void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder)
+static void remove_named(struct doveadm_server *s, struct folder_name name)
 {
-    struct folder_name name = work_folder_name(o, folder);
     /* Ask first, or Dovecot logs an error. Only for a pattern it looks whether the folder
      * exists. */
     if (ask(s, WORDS("mailbox list", "--", joined(name.text, "%").text)).text[0] != '\0') {
         (void)RUN(s, "mailbox delete", "--", name.text);
     }
+}
+
+void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder)
+{
+    remove_named(s, work_folder_name(o, folder));
 }
 
 /* A work folder gets another GUID if somebody opens it while Dovecot makes it. It may exist. */
@@ -145,19 +154,13 @@ bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, co
                "--min-highest-modseq", number(o->mailbox.modseq).text, "--", name);
 }
 
-/* verb: copy or move. */
-static bool fill(struct doveadm_server *s, const struct dsync_order *o, const char *verb,
-                 const char *folder, const char *uids)
-{
-    struct folder_name name = work_folder_name(o, folder);
-    (void)RUN(s, "mailbox create", "--", name.text); /* it may exist */
-    return RUN(s, verb, "--", name.text, "mailbox-guid", hex(&o->mailbox.source).text, "uid", uids);
-}
-
 bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
 {
-    work_folder_remove(s, o, WORK_REJOIN);
-    return fill(s, o, "copy", WORK_REJOIN, uids);
+    struct folder_name name = work_folder_name(o, WORK_REJOIN);
+    remove_named(s, name);
+    (void)RUN(s, "mailbox create", "--", name.text); /* it may exist */
+    return RUN(s, "copy", "--", name.text, "mailbox-guid", hex(&o->mailbox.source).text, "uid",
+               uids);
 }
 
 bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
@@ -175,11 +178,6 @@ bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, con
     }
     work_folder_remove(s, o, WORK_REJOIN);
     return true;
-}
-
-bool work_folder_discard(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
-{
-    return uids[0] == '\0' || fill(s, o, "move", WORK_ASIDE, uids);
 }
 
 /* ---- a folder takes the place of an empty one ---- */
@@ -234,30 +232,106 @@ static bool replace(struct doveadm_server *s, const struct dsync_order *o, const
     return false;
 }
 
+/* ---- refill ---- */
+
+bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o)
+{
+    struct folder_name staged = staged_name(s, o, WORK_REFILL);
+    if (strcmp(status_of(s, "guid", staged.text).text, hex(&o->mailbox.staged).text) == 0) {
+        return true;
+    }
+    remove_named(s, staged);
+    return count_of(s, "uidnext", staged.text) > 1
+               ? doveadm_server_fail(s, DSYNC_FAILED, "cannot remove the folder %s", staged.text)
+               : create_with_guid(s, &o->mailbox.staged, staged.text) &&
+                     RUN(s, "mailbox update", "--uid-validity", number(o->mailbox.uidvalidity).text,
+                         "--", staged.text);
+}
+
 /* The folder gets its GUID even if it did not exist. Dovecot remembers deleted GUIDs, and dsync
  * never makes such a folder again. */
-bool work_folder_renew(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
 {
     const struct dsync_mailbox *m = &o->mailbox;
-    struct folder_name name, staged = staged_name(s, o);
-    if (!work_folder_find(s, &m->source, &name) || !work_folder_discard(s, o, uids)) {
+    struct folder_name name, staged = staged_name(s, o, WORK_REFILL);
+    if (!work_folder_find(s, &m->source, &name)) {
         return false;
     }
-    if (name.text[0] == '\0') {
-        name = joined(m->name, "");
-        if (count_of(s, "messages", name.text) > 0) {
-            return true; /* another folder has the name; the next run renames it */
-        }
+    bool exists = name.text[0] != '\0';
+    name = exists ? name : joined(m->name, "");
+    if (!exists && count_of(s, "messages", name.text) > 0) {
+        return true; /* another folder has the name; the next run renames it */
     }
-    (void)RUN(s, "mailbox create", "--", staged.text); /* it may exist */
+    if (exists && count_of(s, "messages", name.text) > m->messages) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "%s gets mail at the copy", name.text);
+    }
+    if (exists && !kept_replace(s, o, uids)) {
+        return false;
+    }
     /* Dovecot forgets the index of a Maildir only when its UIDVALIDITY changes. */
-    return RUN(s, "mailbox update", "--uid-validity", "1", "--", staged.text) &&
-           replace(s, o, staged.text, name.text) &&
-           RUN(s, "mailbox update", "--mailbox-guid", hex(&m->guid).text, "--uid-validity",
-               number(m->uidvalidity).text, "--", name.text);
+    if (exists && strcmp(name.text, "INBOX") == 0 && count_of(s, "messages", "INBOX") == 0 &&
+        !RUN(s, "mailbox update", "--uid-validity", "1", "INBOX")) {
+        return false;
+    }
+    /* The GUID changes first. With another one, a crash would leave a folder that is new mail. */
+    return RUN(s, "mailbox update", "--mailbox-guid", hex(&m->guid).text, "--", staged.text) &&
+           replace(s, o, staged.text, name.text);
 }
 
 /* ---- restore ---- */
+
+static int compare_hashes(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(XXH128_hash_t));
+}
+
+/* Appends the hash of each GUID in the folder. With `known` it instead collects the messages whose
+ * hashes are in it. */
+static bool list_guids(struct doveadm_server *s, const char *name, struct buffer *hashes,
+                       struct uid_set *known)
+{
+    const char *uid, *guid;
+    bool listed = true;
+    struct folder_name its = status_of(s, "guid", name);
+    uint64_t messages = count_of(s, "messages", name);
+    for (uint64_t first = 1; listed && first <= messages; first += LIST_PAGE) {
+        struct folder_name from = joined(number(first).text, ":");
+        listed = RUN(s, "fetch", "uid guid", "mailbox-guid", its.text,
+                     joined(from.text, number(first + LIST_PAGE - 1).text).text);
+        while (listed && (uid = doveadm_server_value(s)) != NULL &&
+               (guid = doveadm_server_value(s)) != NULL) {
+            XXH128_hash_t hash = XXH3_128bits(guid, strlen(guid));
+            if (known == NULL) {
+                listed = buffer_append(hashes, &hash, sizeof(hash)) == OK;
+            } else if (bsearch(&hash, hashes->data, hashes->size / sizeof(hash), sizeof(hash),
+                               compare_hashes) != NULL) {
+                (void)uid_set_add(known, (uint32_t)strtoul(uid, NULL, 10));
+            }
+        }
+    }
+    return listed;
+}
+
+/* A mailbox that has lost only its list of UIDs is a new one for Dovecot, with the old messages. */
+static bool drop_doubles(struct doveadm_server *s, const char *staged, const char *name,
+                         const char *guid)
+{
+    static struct uid_set doubles;
+    struct buffer hashes = {0};
+    bool done = list_guids(s, staged, &hashes, NULL);
+    if (hashes.size > 0) {
+        qsort(hashes.data, hashes.size / sizeof(XXH128_hash_t), sizeof(XXH128_hash_t),
+              compare_hashes);
+    }
+    for (bool more = hashes.size > 0; done && more;) {
+        memset(&doubles, 0, sizeof(doubles));
+        done = list_guids(s, name, &hashes, &doubles) &&
+               (doubles.n == 0 || RUN(s, "expunge", "mailbox-guid", guid, "uid", doubles.text));
+        more = doubles.size > UID_SET_BYTES_MAX / 2; /* the set may have been full */
+    }
+    buffer_deinit(&hashes);
+    return done;
+}
 
 static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
                          const char *name)
@@ -276,7 +350,8 @@ static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, 
             return true;
         }
         if ((guid.text[0] == '\0' ||
-             RUN(s, "move", "--", staged, "mailbox-guid", guid.text, "all")) &&
+             ((i > 0 || drop_doubles(s, staged, name, guid.text)) &&
+              RUN(s, "move", "--", staged, "mailbox-guid", guid.text, "all"))) &&
             replace(s, o, staged, name)) {
             return true;
         }
@@ -293,8 +368,9 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
                          bool (*pull)(struct doveadm_server *s, const struct dsync_order *o))
 {
     const struct dsync_mailbox *m = &o->mailbox;
-    struct folder_name name, staged = staged_name(s, o),
-                             scripts = work_folder_name(o, WORK_SCRIPTS);
+    struct folder_name name,
+        staged = staged_name(s, o, joined(WORK_FOLDER, hex(&m->guid).text).text),
+        scripts = work_folder_name(o, WORK_SCRIPTS);
     bool inbox = strcmp(m->name, "INBOX") == 0;
     if (!work_folder_find(s, &m->guid, &name)) {
         return false;

@@ -12,8 +12,8 @@
 
 #include "mailhost/helper/doveadm_server.h"
 
-#define WORK_ASIDE WORK_FOLDER "aside" /* old messages of a copy, until it is complete again */
-#define WORK_PROBE WORK_FOLDER "probe" /* empty; if the copy sees it, both are one storage */
+#define WORK_REFILL WORK_FOLDER "refill" /* a mailbox of the copy, while it is copied again */
+#define WORK_PROBE  WORK_FOLDER "probe"  /* empty; if the copy sees it, both are one storage */
 
 struct folder_name {
     char text[2 * DSYNC_MAILBOX_MAX];
@@ -33,10 +33,11 @@ bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, co
 bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
 /* At home: moves messages of WORK_REJOIN to the mailbox, and removes the folder. */
 bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
-/* At the copy: moves messages of the mailbox to WORK_ASIDE. */
-bool work_folder_discard(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
-/* The same, and then the mailbox must be empty. It starts again with UID 1. */
-bool work_folder_renew(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
+/* At the copy: makes WORK_REFILL with the GUID `staged`. One that has this GUID stays as it is. */
+bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o);
+/* At the copy: WORK_REFILL takes the place of the mailbox, whose messages go to the kept mail. The
+ * mailbox must have no other messages than these. */
+bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
 /* At home: gets a lost mailbox back with its UIDs. pull() fetches the mailbox with this GUID from
  * the copy. It fills a work folder, where no delivery can take a UID. The mail that has come
  * meanwhile is added, and then the folder gets its name. An INBOX ends with DSYNC_MORE once. */

@@ -70,6 +70,7 @@ static void fill_box(const struct report_box *box, Mq__Report *r, Mq__Token *tok
     r->to_modseq = box->to_modseq;
     r->hold = box->hold;
     r->home_elsewhere = box->home_elsewhere;
+    r->reads_back = box->reads_back;
 }
 
 static enum status pack(Mq__Report *r, struct buffer *out)
@@ -180,6 +181,9 @@ static bool place_of(const Mq__Result *r, const struct report_box *box,
     if (r != NULL && r->body_case == MQ__RESULT__BODY_REPORT &&
         r->report->uidvalidity == box->uidvalidity) {
         const Mq__ResultReport *at = r->report;
+        out_place->unread_uid = at->unread_uid;
+        out_place->damaged = at->damaged;
+        out_place->scrubbed_ms = at->scrubbed_ms;
         if (!at->in_progress) {
             known = slice->last && at->modseq == box->to_modseq;
             out_place->finished = known;

@@ -25,7 +25,7 @@ struct report_box {                  /* what every page of a mailbox says */
     uint64_t highestmodseq, from_modseq, to_modseq;
     bool subscribed;
     bool hold; /* what is gone was lost on a large scale (base/deletions.h) */
-    bool home_elsewhere;
+    bool home_elsewhere, reads_back;
 };
 
 struct report_slice {
@@ -55,6 +55,8 @@ struct report_place {
     bool homeless;     /* the record has no home of the user */
     uint64_t messages;
     uint64_t diverged; /* UIDs under which this store has another message than the record */
+    uint32_t unread_uid, damaged; /* these three as mq.StoreCursor has them */
+    uint64_t scrubbed_ms;
 };
 /* Compares the number of messages in the record with that in the store (exists), once a range is
  * whole. known_excess is a difference that even a full comparison did not settle. true: changes

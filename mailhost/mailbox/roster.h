@@ -20,6 +20,23 @@
 
 #define ROSTER_BUCKETS 16384u
 
+/* For readback.h. */
+enum read_pass { PASS_UNREAD, PASS_DAMAGED, PASS_SCRUB, PASSES };
+struct readback_box {
+    uint32_t from_uid[PASSES]; /* where each pass goes on; 0: it has no work */
+    uint32_t damaged;          /* messages, as the record last said */
+    bool left_over;            /* it said that messages are still unread */
+    uint64_t scrubbed_ms;      /* as the record has it */
+    uint64_t scrub_ms;         /* replicated time at which the scrub under way began */
+};
+struct readback_user {
+    struct list due, resting, in_turn;
+    bool busy;                /* a lane has the user */
+    bool hurries;             /* its scrub is not paced */
+    unsigned rests, failures; /* in a row */
+    uint64_t rest_until_ms;
+};
+
 struct feed_mailbox {
     struct uuid guid;
     struct pull_cursor cursor;
@@ -36,6 +53,7 @@ struct feed_mailbox {
     /* Messages that the record has more than the store after the last full comparison. Not 0:
      * something is wrong that none settles. */
     int64_t excess;
+    struct readback_box readback;
 };
 
 struct user_stuck; /* mailhost/mailbox/stuck.h */
@@ -102,6 +120,7 @@ struct feed_user {
     unsigned misled;    /* such visits in a row that found nothing */
     uint64_t raised_ms; /* when this store became the home, and skipped UIDs; 0: it did not */
     struct copy_user copy;
+    struct readback_user readback;
     char name[];
 };
 

@@ -72,6 +72,7 @@ static enum status build(struct ask *a, struct buffer *out)
         default:
             v->box.lease = v->user->lease.token;
             v->box.home_elsewhere = v->user->home_elsewhere;
+            v->box.reads_back = v->world->config->copy_store[0] != '\0';
             return report_encode(&v->box, &v->pull.page, &v->slice, out);
     }
 }
@@ -95,6 +96,10 @@ static enum status take_cursor(struct visit *v, const Mq__Cursor *c)
         m->messages =
             (uint32_t)(c->cursor->messages < UINT32_MAX ? c->cursor->messages : UINT32_MAX);
         m->diverged = c->cursor->diverged;
+        m->readback =
+            (struct readback_box){.from_uid = {c->cursor->unread_uid, c->cursor->damaged > 0},
+                                  .damaged = c->cursor->damaged,
+                                  .scrubbed_ms = c->cursor->scrubbed_ms};
         m->use = deletions_use(c->name);
         v->user->leads = v->user->leads || c->cursor->lead;
         v->query_after = guid;

@@ -180,6 +180,9 @@ static enum status move_cursor(struct visit *v, const struct report_place *place
     if (s != OK) {
         return s;
     }
+    m->readback.from_uid[PASS_UNREAD] = place->unread_uid;
+    m->readback.damaged = place->damaged;
+    m->readback.scrubbed_ms = place->scrubbed_ms;
     if (place->finished) {
         bool recount = count_messages(v, m, place);
         m->cursor = (struct pull_cursor){.uidvalidity = v->box.uidvalidity,

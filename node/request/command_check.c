@@ -126,6 +126,8 @@ static bool audited(const Mq__Command *c)
         case MQ__COMMAND__BODY_HOME_SET:
         case MQ__COMMAND__BODY_HOME_CONFIRM:
             return true;
+        case MQ__COMMAND__BODY_READ_BACK:
+            return c->read_back->decides;
         case MQ__COMMAND__BODY_LEASE_ACQUIRE: /* what feeds do all day */
         case MQ__COMMAND__BODY_LEASE_RENEW:
         case MQ__COMMAND__BODY_LEASE_RELEASE:

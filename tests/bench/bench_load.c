@@ -260,7 +260,6 @@ static size_t encode_report(struct worker *w, uint8_t *out, size_t size, char us
     message.modseq = m->modseq + 1;
     message.internal_date = 1700000000;
     message.size = 4096;
-    message.body_hash = (ProtobufCBinaryData){sizeof(hash), hash};
     message.n_keywords = 1;
     message.keywords = keywords;
     Mq__Message *messages[1] = {&message};

@@ -2,7 +2,7 @@
  * run ends in the same way. What passes to the copy is a stream that the parser understands, and
  * has no deletion.
  *
- *   input: u8 flags (1: deletions pass), u8 size of the pieces, then bytes of the home; ff: the
+ *   input: u8 flags (1: a refill), u8 size of the pieces, then bytes of the home; ff: the
  *   other side goes on. Both sides have greeted before. */
 #include "mailhost/copy/deletion_filter.h"
 
@@ -34,7 +34,6 @@ static enum status take(struct deletion_filter *b, bool from_home, const uint8_t
     enum status status = deletion_filter_from_home(b, data, size, to_copy);
     while (status == STATUS_BUSY) {
         static const struct bytes guid = {(const uint8_t *)"g\t\n", 3};
-        must(!b->rules.deletes);
         for (uint32_t uid = 1; uid < 20; uid += 3) {
             must(deletion_filter_fill(b, uid, guid) == OK);
         }
@@ -43,14 +42,19 @@ static enum status take(struct deletion_filter *b, bool from_home, const uint8_t
     return status;
 }
 
-static enum deletion_filter_end run(const uint8_t *data, size_t size, size_t piece, bool deletes,
+static enum deletion_filter_end run(const uint8_t *data, size_t size, size_t piece, bool refills,
                                     struct buffer *to_copy)
 {
     static const struct setting_list none;
     struct buffer to_home = {0};
     struct deletion_filter b;
+    struct uuid source;
+    memset(&source, 0x11, sizeof(source));
     deletion_filter_init(
-        &b, &(struct deletion_filter_rules){.deletes = deletes, .prefix = "", .namespaces = &none});
+        &b, &(struct deletion_filter_rules){.way = refills ? MAIL_REFILL : MAIL_TO_COPY,
+                                            .source = source,
+                                            .prefix = "",
+                                            .namespaces = &none});
     bool from_home = true;
     must(take(&b, true, (const uint8_t *)FIELDS, strlen(FIELDS), to_copy, &to_home) == OK);
     must(take(&b, false, (const uint8_t *)FIELDS, strlen(FIELDS), to_copy, &to_home) == OK);
@@ -76,7 +80,7 @@ static enum deletion_filter_end run(const uint8_t *data, size_t size, size_t pie
     return how;
 }
 
-static void read_again(const struct buffer *passed, bool deletes)
+static void read_again(const struct buffer *passed)
 {
     struct dsync_stream s;
     struct dsync_item item;
@@ -85,7 +89,7 @@ static void read_again(const struct buffer *passed, bool deletes)
     for (size_t at = 0, used; at < passed->size && status == OK; at += used) {
         status = dsync_stream_take(&s, passed->data + at, passed->size - at, &used, &item);
         must(used > 0 || status != OK);
-        if (status == OK && !deletes) {
+        if (status == OK) {
             must(item.kind != 'C' || item.value[ITEM_TYPE].data[0] != 'e');
             must(item.kind != 'D' || item.value[ITEM_MAILBOXES].data == NULL);
         }
@@ -103,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum deletion_filter_end end = run(data + 2, size - 2, size, data[0] & 1, &whole);
     must(run(data + 2, size - 2, (size_t)data[1] + 1, data[0] & 1, &parts) == end);
     must(whole.size == parts.size && memcmp(whole.data, parts.data, whole.size) == 0);
-    read_again(&whole, data[0] & 1);
+    read_again(&whole);
     buffer_deinit(&whole);
     buffer_deinit(&parts);
     return 0;

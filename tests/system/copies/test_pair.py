@@ -116,7 +116,7 @@ def test_all_namespaces_are_copied_and_public_folders_restored(sites, beijing, s
 
     # A feed may write an index there at any moment, so the folder goes in one step.
     (beijing.dovecot.dir / "public/.News").rename(beijing.dovecot.dir / "lost")
-    cluster.change(f"copy restore {BOSS}", confirm=BOSS)
+    cluster.change(f"repair {BOSS}", confirm=BOSS)
     eventually(lambda: cluster.ask(f"home show {BOSS}")["repair"], equals=None)
     assert public_mail(beijing) == public_mail(shanghai) == news
 

@@ -218,3 +218,62 @@ def test_a_crash_leaves_no_probe_message_behind(sites, beijing, cluster):
     eventually(lambda: any(bo in line for line in beijing.feed.events("feed.probed")))
     assert repairs.WORK_FOLDER not in home.adm(f"mailbox list -u {ANNA}")
     assert home.kept_files(ANNA) == []
+
+
+# ---- damaged files
+
+def with_tiny_quota(dovecot):
+    return plugin("quota", dovecot) + by_version(
+        "plugin {\n  quota = count:User\n  quota_vsizes = yes\n  quota_rule = *:bytes=100\n}",
+        "quota user {\n  quota_storage_size = 100\n}")(dovecot)
+
+
+@pytest.mark.seconds(50)
+def test_damaged_maildirs_are_repaired_also_over_quota(sites, beijing, shanghai, cluster, ledger):
+    emptied, cut, uidlist, crs = users = [f"{name}@beijing.test" for name in
+                                          ("emptied", "cut", "uidlist", "crs")]
+    for user in users:
+        ledger.client(user).gets_files(at=beijing, count=5)
+    beijing.dovecot.write_file(crs, "", b"Subject: cr-cr-lf\r\r\n\r\r\ntext\r\r\n")
+    sites.start(*users, format="maildir", nodes=THREE_NODES, dovecot=with_tiny_quota,
+                feed={"copy.scrub_interval": "6s"})
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    eventually(cluster.says_all_mail_is_twice)
+
+    for file in shanghai.dovecot.message_files(emptied):
+        file.write_bytes(b"")
+    file = beijing.dovecot.message_files(cut)[1]
+    file.write_bytes(file.read_bytes()[:100])
+    for file in (beijing.dovecot.home(uidlist) / "Maildir").glob("dovecot*"):
+        file.unlink()
+    eventually(lambda: [user for user in (emptied, cut, uidlist)
+                        if user not in cluster.screen("status")], equals=[])
+    assert re.search(r"UID 2 in mailbox \W?INBOX", cluster.screen("status"))
+
+    eventually(lambda: len(cluster.ask("repair beijing --plan")["users"]), equals=3)
+    cluster.change("repair beijing", confirm="beijing")
+    eventually(lambda: cluster.ask("copy status")["repairs"], equals=[], seconds=120)
+    sites.wait_until_equal(emptied, cut, uidlist)
+    eventually(cluster.says_all_mail_is_twice)
+    for site in sites:
+        assert ledger.lost(site) == ledger.doubled(site) == []
+        assert [site.dovecot.number(user, "messages") for user in users] == [5, 5, 5, 6]
+
+
+@pytest.mark.seconds(25)
+def test_a_missing_attachment_stops_no_other_mail(sites, beijing, shanghai, cluster):
+    def save(subject, kind):
+        beijing.dovecot.adm(f"save -u {ANNA}", input=f"Subject: {subject}\nMIME-Version: 1.0\n"
+                            f"Content-Type: multipart/mixed; boundary=b\n\n--b\n"
+                            f"Content-Type: {kind}\n\n{subject * 100}\n--b--\n")
+
+    sites.start(ANNA, format="mdbox", paired=False, nodes=THREE_NODES,
+                dovecot=with_attachments_apart)
+    for subject, kind in (("one", "text/plain"), ("two", "application/pdf"), ("3", "text/plain")):
+        save(subject, kind)
+    [file] = (beijing.dovecot.dir / "attachments").glob("*/*/*-*")
+    file.unlink()
+    sites.pair()
+    eventually(lambda: shanghai.dovecot.fetch(ANNA, "uid"), equals=[("1",), ("3",)])
+    eventually(lambda: re.search(r"UID 2 in mailbox \W?INBOX.*No such file",
+                                 cluster.screen("status")))

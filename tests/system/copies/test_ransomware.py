@@ -137,14 +137,14 @@ def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shangha
     command = f"undelete beijing --since {since} --moved"
     eventually(in_plan, equals=sorted(row for user in users for row in done_to(user)),
                seconds=seconds)
-    assert f"copy restore {WIPED}" in cluster.screen(f"{command} --plan")
+    assert f"repair {WIPED}" in cluster.screen(f"{command} --plan")
     cluster.change(command, confirm="beijing")
     for user in users:
         eventually(lambda: repairs.has_ended(cluster, user), seconds=2 * seconds)
     assert [place for place in everywhere(beijing) if place[1] != "Locked"] == originals
 
     # An INBOX that was replaced may be that of a new person, so it needs an order of its own.
-    cluster.change(f"copy restore {WIPED}", confirm=WIPED)
+    cluster.change(f"repair {WIPED}", confirm=WIPED)
     eventually(lambda: sorted(wiped.reads(at=beijing)), equals=sorted(wiped.accepted))
     eventually(lambda: set(originals) - set(everywhere(shanghai)), equals=set(), seconds=seconds)
     assert shanghai.dovecot.contents(LI) == mail_of_li

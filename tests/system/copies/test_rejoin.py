@@ -1,4 +1,4 @@
-"""A lost site comes back with mail that was never copied. `store rejoin` brings this mail home."""
+"""A lost site comes back with mail that was never copied. `repair` brings this mail home."""
 from datetime import datetime, timezone
 
 import pytest
@@ -15,10 +15,10 @@ ANNA = "anna@beijing.test"
 def test_stranded_mail_comes_home_although_feeds_are_killed(sites, beijing, shanghai, cluster,
                                                             ledger, full, seed, run):
     def messages_in_the_plan():
-        return cluster.ask("store rejoin beijing --plan")["messages"]
+        return cluster.ask("repair beijing --plan")["messages"]
 
     def plan_is_newer_than(time):
-        reported = cluster.ask("store rejoin beijing --plan")["reported_up_to"]
+        reported = cluster.ask("repair beijing --plan")["reported_up_to"]
         return reported is not None and datetime.fromisoformat(reported) > time
 
     anna = ledger.client(ANNA)
@@ -67,7 +67,7 @@ def test_stranded_mail_comes_home_although_feeds_are_killed(sites, beijing, shan
     numbered = listing(shanghai, ANNA, "mailbox uid guid")
     victims = (beijing, shanghai, shanghai) if full else (beijing, shanghai)
     with mail_keeps_coming(anna, at=shanghai):
-        cluster.change("store rejoin beijing", confirm="beijing")
+        cluster.change("repair beijing", confirm="beijing")
         assert any([crash_feed_at_work(site, ANNA, "rejoin", 0.1) for site in victims])
         eventually(lambda: stranded - listing(shanghai, ANNA, "mailbox guid"), equals=set(),
                    seconds=120)

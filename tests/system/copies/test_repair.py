@@ -1,4 +1,4 @@
-"""`copy restore`, `copy repair` and `copy seed` make home and copy equal, and lose nothing."""
+"""`repair`, `repair` and `copy seed` make home and copy equal, and lose nothing."""
 import pytest
 
 from lib import repairs
@@ -66,11 +66,11 @@ def test_restore_refills_a_new_disk_although_the_feed_is_killed(sites, beijing, 
     anna.deletes([letters[7]], at=beijing)
     new_mail = listing(beijing, ANNA, "mailbox guid")
     beijing.feed.start()
-    eventually(lambda: "copy restore" in cluster.screen("status"))
-    eventually(lambda: cluster.ask(f"copy restore {ANNA} --plan")["messages"], equals=130)
+    eventually(lambda: "repair" in cluster.screen("status"))
+    eventually(lambda: cluster.ask(f"repair {ANNA} --plan")["messages"], equals=130)
 
     with mail_keeps_coming(anna, at=beijing):
-        cluster.change(f"copy restore {ANNA}", confirm=ANNA)
+        cluster.change(f"repair {ANNA}", confirm=ANNA)
         for folder in [FOLDER_WITH_A_GUID, "scripts"] + (2 if full else 0) * [FOLDER_WITH_A_GUID]:
             crash_feed_at_work(beijing, ANNA, folder, 0.3)
         eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
@@ -95,9 +95,8 @@ def test_restore_brings_held_deletions_back(sites, beijing, cluster, ledger, ann
     beijing.dovecot.adm(f"mailbox delete -u {ANNA} Work/2026")
     # An earlier try can leave a work folder that has another GUID than its name says.
     beijing.dovecot.adm(f"mailbox create -u {ANNA} {repairs.WORK_FOLDER}{guid}")
-    cluster.change(f"copy restore {ANNA}", confirm=ANNA)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
     eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
-    cluster.change(f"held release {ANNA}", confirm=ANNA)
 
     assert_all_is_well(sites, ledger)
     assert old_mail - listing(beijing, ANNA, "mailbox guid") == set()
@@ -107,7 +106,7 @@ def test_restore_brings_held_deletions_back(sites, beijing, cluster, ledger, ann
 def test_repair_keeps_the_mail_of_a_used_copy(sites, beijing, shanghai, cluster, ledger, anna,
                                               full):
     def plan():
-        return cluster.ask(f"copy repair {ANNA} --plan")
+        return cluster.ask(f"repair {ANNA} --plan")
 
     start_with_mail_at_both_sites(sites, anna, full)
     old_mail = listing(beijing, ANNA, "mailbox uid guid")
@@ -119,8 +118,8 @@ def test_repair_keeps_the_mail_of_a_used_copy(sites, beijing, shanghai, cluster,
     shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox Work uid 4")
     shanghai.dovecot.adm(f"mailbox delete -u {ANNA} Work/2026")
     eventually(lambda: plan()["messages"] >= 3 and plan()["messages_missing"] >= 11)
-    cluster.change(f"copy repair {ANNA}", confirm=ANNA)
-    crash_feed_at_work(shanghai, ANNA, "aside", 0.1)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    crash_feed_at_work(shanghai, ANNA, "refill", 0.1)
     repairs.assert_a_clean_end(sites, ANNA)
     assert old_mail - listing(beijing, ANNA, "mailbox uid guid") == set()
     assert at_the_copy - listing(beijing, ANNA, "mailbox guid") == set()
@@ -132,7 +131,7 @@ def test_repair_keeps_the_mail_of_a_used_copy(sites, beijing, shanghai, cluster,
     at_the_copy = listing(shanghai, ANNA, "mailbox guid")
     shanghai.feed.start()
     eventually(lambda: plan()["messages"], equals=2)
-    cluster.change(f"copy repair {ANNA}", confirm=ANNA)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
     assert_all_is_well(sites, ledger)
     assert at_the_copy - listing(beijing, ANNA, "mailbox guid") == set()
 

@@ -107,7 +107,6 @@ user list
 user remove anna --plan
 user move nobody mail
 user rename nobody somebody
-store rejoin gone --plan
 home list
 home show anna
 home set anna --to gone --plan
@@ -116,8 +115,7 @@ copy pair --plan
 copy off --plan
 copy status
 copy seed gone --plan
-copy repair anna --plan
-copy restore anna --plan
+repair anna --plan
 undelete anna --since 1h --plan
 held list
 held release anna --plan

@@ -1,4 +1,4 @@
-"""The common parts of the tests of `store rejoin`, `copy restore`, `repair` and `seed`."""
+"""The common parts of the tests of `repair`, `repair`, `repair` and `seed`."""
 import contextlib
 import threading
 import time

@@ -330,13 +330,32 @@ static void a_run_with_a_state_leaves_expunges_out(void)
           uuid_equal(&left_out.guid, &work));
 }
 
-static void the_last_run_of_a_repair_deletes(void)
+static void an_unreadable_message_is_left_out_and_its_copy_stays(void)
 {
-    rules.deletes = true;
-    open_inbox("", INBOX "\t31\t1", INBOX "\t31\t30");
-    CHECK_OK(home("Ce\t1\t" WORK "\nCs\t9\ty\n"));
-    CHECK(passed("Ce\t1\t" WORK "\nCs\t9\ty\n"));
-    CHECK_EQ(home("Ce\t10\tno-guid\n"), STATUS_MALFORMED);
+    struct deletion bad[] = {{.uid = 2}, {.uid = 4}};
+    CHECK(uuid_parse(INBOX, &bad[0].mailbox) && uuid_parse(INBOX, &bad[1].mailbox));
+    rules.unreadable = (struct bytes){(const uint8_t *)bad, sizeof(bad)};
+    open_inbox("", INBOX "\t6\t5", INBOX "\t3\t2");
+    CHECK_EQ(home("Cs\t1\ta\nCs\t2\tb\nCs\t3\tc\nCs\t4\td\nCs\t5\te\n.\n"), STATUS_BUSY);
+    CHECK_OK(deletion_filter_fill(&filter, 2, (struct bytes){(const uint8_t *)"B", 1}));
+    buffer_clear(&to_copy);
+    CHECK_OK(deletion_filter_filled(&filter, &to_copy));
+    CHECK(passed_first("Cs\t2\tB") && passed_last("\nCs\t3\tc\nCs\t5\te\n.\n"));
+}
+
+static void a_refill_writes_only_into_its_work_folder(void)
+{
+    rules.way = MAIL_REFILL;
+    CHECK(uuid_parse(INBOX, &rules.source) && uuid_parse(NEW, &rules.staged));
+    begin("");
+    trees("NINBOX\ty\t" INBOX "\t9\n", "D/\t%\n", "Nrefill\ty\t" NEW "\t1\n");
+    CHECK_OK(home("B" INBOX "\t9\t8\n"));
+    CHECK(passed_first(".\nD/") && passed_last("B" NEW "\t9\t8\n"));
+    CHECK_OK(copy("B" NEW "\t1\t0\n"));
+    CHECK(memcmp(to_home.data, "B" INBOX, strlen("B" INBOX)) == 0);
+    CHECK_OK(home("Ap\tsieve\t\nkeep;\r\n.\r\n"));
+    CHECK(passed(""));
+    CHECK_EQ(home("B" WORK "\t9\t8\n"), STATUS_MALFORMED);
 }
 
 static void a_list_without_a_gap_needs_no_list_of_the_copy(void)
@@ -609,7 +628,8 @@ CHECK_MAIN
     RUN(the_old_folder_of_a_name_that_is_used_again_is_renamed);
     RUN(another_inbox_than_that_of_the_copy_ends_the_run);
     RUN(a_run_with_a_state_leaves_expunges_out);
-    RUN(the_last_run_of_a_repair_deletes);
+    RUN(an_unreadable_message_is_left_out_and_its_copy_stays);
+    RUN(a_refill_writes_only_into_its_work_folder);
     RUN(a_list_without_a_gap_needs_no_list_of_the_copy);
     RUN(a_state_that_is_taken_back_still_counts_at_the_copy);
     RUN(a_run_keeps_deleted_folders);

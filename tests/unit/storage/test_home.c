@@ -208,7 +208,7 @@ static enum status rejoin(struct rig *r, const char *store, uint64_t generation)
     c_home_set.user = (char *)(uintptr_t) "ada";
     c_home_set.store = (char *)(uintptr_t)store;
     c_home_set.generation = generation;
-    c_home_set.repair = REPAIR_REJOIN;
+    c_home_set.repair = REPAIR_RESTORE;
     return rig_run(r, &c);
 }
 
@@ -225,7 +225,7 @@ static enum status repaired(struct rig *r, const char *store, uint64_t repair_ms
 static bool rejoins(struct rig *r)
 {
     Mq__QueryResult *result = mailboxes(r);
-    bool yes = result->home->repair == REPAIR_REJOIN;
+    bool yes = result->home->repair == REPAIR_RESTORE;
     mq__query_result__free_unpacked(result, NULL);
     return yes;
 }

@@ -498,13 +498,11 @@ static void keywords_dates_and_attributes_come_back_as_reported(void)
     char a[] = "$Forwarded";
     char b[] = "zeta";
     char *keywords[2] = {a, b};
-    uint8_t hash[32] = {9};
     begin(&r);
     struct report *p = report_new(&r, "ada", "s", 1, 0, 5);
     report_message(p, 7, 3, 1234);
     p->messages[0].n_keywords = 2;
     p->messages[0].keywords = keywords;
-    p->messages[0].body_hash = (ProtobufCBinaryData){32, hash};
     p->messages[0].internal_date = -5;
     CHECK_OK(report_run(&r, p));
     Mq__QueryResult *result = rig_messages(&r, "ada", 1, 0, 10, &s);
@@ -517,7 +515,6 @@ static void keywords_dates_and_attributes_come_back_as_reported(void)
     CHECK_EQ(m->n_keywords, 2);
     CHECK_STR_EQ(m->keywords[0], "$Forwarded");
     CHECK_STR_EQ(m->keywords[1], "zeta");
-    CHECK_EQ(m->body_hash.len, 32);
     mq__query_result__free_unpacked(result, NULL);
     char user[] = "ada";
     uint8_t guid[16];

@@ -1,0 +1,127 @@
+"""Mail counts as copied when both stores have read it. A damaged message is named, and repaired."""
+import re
+
+import pytest
+
+from lib import repairs
+from lib.cluster import THREE_NODES
+from lib.wait import eventually
+
+ANNA, BO = "anna@beijing.test", "bo@beijing.test"
+RUNS = [0, pytest.param(1, marks=pytest.mark.full_only)]
+
+
+def file_of(site, user, uid):
+    """The file of a message in the INBOX of a Maildir or an sdbox."""
+    top = site.dovecot.home(user) / "Maildir"
+    if site.dovecot.format == "sdbox":
+        return top / f"mailboxes/INBOX/dbox-Mails/u.{uid}"
+    [(name,)] = site.dovecot.fetch(user, "storageid", f"mailbox INBOX uid {uid}")
+    [file] = [file for part in ("cur", "new") for file in (top / part).glob(name + "*")]
+    return file
+
+
+def flip_a_byte(file):
+    """Neither the size nor Dovecot's index shows this."""
+    file.write_bytes(file.read_bytes().replace(b".a dot", b".a dog"))
+
+
+def damage(cluster):
+    """Returns what status says of each damaged message."""
+    return " ".join(message["text"] for message in cluster.answer("status")["messages"]
+                    if message["id"] == "MQ-COPY-DAMAGED")
+
+
+def follow_advice(cluster, user, store="STORE"):
+    hint = cluster.findings()["MQ-COPY-DAMAGED"]["hint"]
+    command = re.search(r"clusterctl (repair .*?) --plan", hint)[1]
+    cluster.change(command.replace("USER", user).replace("STORE", store), confirm=user)
+
+
+def assert_all_is_well(sites, ledger, *users):
+    for user in users:
+        repairs.assert_a_clean_end(sites, user)
+    eventually(sites.cluster.says_all_mail_is_twice)
+    assert ledger.lost(sites.beijing) == ledger.lost(sites.shanghai) == []
+
+
+@pytest.mark.parametrize("run", RUNS)
+@pytest.mark.seconds(60)
+def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, shanghai, cluster,
+                                                               ledger, seed, run):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, format=("maildir", "sdbox")[(seed + run) % 2], nodes=THREE_NODES,
+                feed={"copy.scrub_interval": "6s"})
+    anna.gets_mail_by_lmtp(at=beijing, count=20)
+    beijing.dovecot.adm(rf"flags add -u {ANNA} '\Seen Urgent' mailbox INBOX uid 1:5")
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+    assert "All copied mail was read back at both sites" in cluster.screen("status")
+
+    # Wrong flags need no operator.
+    flags = beijing.dovecot.contents(ANNA)
+    shanghai.dovecot.adm(rf"flags replace -u {ANNA} '\Deleted Wrong' mailbox INBOX uid 4:8")
+    sites.wait_until_equal(ANNA)
+    assert beijing.dovecot.contents(ANNA) == flags
+
+    flip_a_byte(file_of(shanghai, ANNA, 3))
+    file_of(shanghai, ANNA, 9).chmod(0)
+    eventually(lambda: re.search(r"2 messages are damaged.*UID 9.*INBOX.*Permission denied",
+                                 damage(cluster)))
+    flip_a_byte(file_of(beijing, ANNA, 5))
+    eventually(lambda: "1 message is damaged: UID 5" in damage(cluster))
+    assert cluster.severity() == "yellow"
+    assert cluster.ask("report lost-site beijing")["totals"]["messages"] == 2
+    assert cluster.ask(f"home set {ANNA} --to shanghai --plan")["messages_missing"] == 2
+    assert len(ledger.lost(beijing)) == 1
+
+    follow_advice(cluster, ANNA)
+    assert_all_is_well(sites, ledger, ANNA)
+    assert beijing.dovecot.number(ANNA, "messages") == 20
+    assert len(beijing.dovecot.fetch(ANNA, "uid", "keyword Urgent seen")) == 5
+    assert any(b".a dog" in file.read_bytes() for file in beijing.dovecot.kept_files(ANNA))
+
+
+@pytest.mark.parametrize("run", RUNS)
+@pytest.mark.seconds(60)
+def test_one_bad_message_stops_nothing_else(sites, beijing, shanghai, cluster, ledger, seed, run):
+    anna, bo = ledger.client(ANNA), ledger.client(BO)
+    sites.start(ANNA, BO, format=("sdbox", "maildir")[(seed + run) % 2], nodes=THREE_NODES,
+                paired=False)
+
+    # The store has old damage, which nobody has read yet.
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=10)
+    anna.moves(letters[7:], "Work", at=beijing)
+    bad = file_of(beijing, ANNA, 4)
+    bad.chmod(0)
+    beijing.dovecot.adm(f"mailbox create -u {BO} Empty")
+    sites.pair()
+    eventually(lambda: re.search(r"UID 4 in mailbox \W?INBOX.*Permission denied", damage(cluster)))
+    eventually(lambda: len(shanghai.dovecot.fetch(ANNA, "uid")), equals=9)
+    anna.gets_mail_by_lmtp(at=beijing)
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 1")
+    anna.deleting.add(letters[0])
+    eventually(lambda: ledger.lost(shanghai), equals=[(ANNA, letters[3])])
+    eventually(lambda: len(shanghai.dovecot.fetch(ANNA, "uid")), equals=9)
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+    assert not cluster.says_all_mail_is_twice()
+
+    # A repair of the mended file leaves the copy complete at each moment.
+    bad.chmod(0o600)
+    eventually(lambda: damage(cluster), equals="")
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    assert_all_is_well(sites, ledger, ANNA)
+
+    # The file changes between its reading and its copying, so the stores never agree.
+    shanghai.feed.freeze()
+    bo.gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: any(message["body_hash"] for message in
+                           cluster.ask(f"mailbox show {BO} INBOX --messages")["messages"]))
+    good = file_of(beijing, BO, 1).read_bytes()
+    flip_a_byte(file_of(beijing, BO, 1))
+    shanghai.feed.thaw()
+    eventually(lambda: "it is not known which one is right" in damage(cluster))
+    file_of(beijing, BO, 1).write_bytes(good)
+    assert "is left out" in cluster.screen(f"repair {BO} --plan")
+    follow_advice(cluster, BO, "beijing")
+    assert_all_is_well(sites, ledger, BO)
