@@ -74,6 +74,24 @@ const char *time_format(uint64_t unix_ms, char text[TIME_TEXT_SIZE])
     return text;
 }
 
+/* The rules may not call gmtime_r(). This is Howard Hinnant's civil_from_days(): its years begin in
+ * March, and an era has 400 years. */
+const char *date_format(uint64_t unix_ms, char text[DATE_TEXT_SIZE])
+{
+    char time[TIME_TEXT_SIZE];
+    struct sentence s;
+    uint64_t days = unix_ms / 86400000 + 719468;
+    unsigned of_era = (unsigned)(days % 146097);
+    unsigned year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
+    unsigned of_year = of_era - (365 * year + year / 4 - year / 100);
+    unsigned month = (5 * of_year + 2) / 153;
+    sentence_init(&s, text, DATE_TEXT_SIZE);
+    sentence_add(
+        &s, "%llu-%02u-%02uT%s", (unsigned long long)(days / 146097 * 400 + year + (month >= 10)),
+        (month + 2) % 12 + 1, of_year - (153 * month + 2) / 5 + 1, time_format(unix_ms, time));
+    return text;
+}
+
 const char *count_format(uint64_t n, const char *one, const char *many, char text[COUNT_TEXT_SIZE])
 {
     struct sentence s;

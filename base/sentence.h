@@ -32,5 +32,8 @@ const char *count_format(uint64_t n, const char *one, const char *many, char tex
 /* The time of day, UTC: "03:01:00Z". */
 #define TIME_TEXT_SIZE 16
 const char *time_format(uint64_t unix_ms, char text[TIME_TEXT_SIZE]);
+/* With the date, as clusterctl reads it: "2026-11-24T03:01:00Z". */
+#define DATE_TEXT_SIZE 32
+const char *date_format(uint64_t unix_ms, char text[DATE_TEXT_SIZE]);
 
 #endif

@@ -73,6 +73,12 @@ void feed_take_hint(struct feed *f, const char *name, enum user_hint hint)
 {
     struct feed_user *u = f->state != FEED_RUNS ? NULL : roster_find(&f->roster, name);
     f->counters.hints++;
+    if (hint < HINT_TOUCH && f->world.hinted_ms == 0) {
+        f->world.hinted_ms = now_ms(f);
+    }
+    if (u != NULL && hint == HINT_EVENT) {
+        u->client_ms = now_ms(f);
+    }
     if (u != NULL && !feed_copy_hinted(f, u, hint)) {
         hinted_add(&f->hinted, u, hint);
     }

@@ -338,7 +338,6 @@ static void on_taken(struct takeover *t, const char *user)
     struct feed_user *u = roster_find(&f->roster, user);
     if (u != NULL && f->state == FEED_RUNS) {
         u->leads = true;
-        u->raised_ms = uv_now(f->loop);
         compare_in_full(u);
         feed_enqueue(f, u, 0);
     }

@@ -250,6 +250,28 @@ static inline bool apply_lead_lost(const struct cursor_row *lead)
 /* Removes the record of a mailbox, whatever it has. */
 void apply_mailbox_drop(struct apply *a, struct mailbox_row *m, const char *user);
 
+/* apply_deleted.c */
+
+#define DELETED_OLD_MS        (7 * DELETED_DAY_MS)
+#define DELETED_STORE_PERCENT 2u
+#define DELETED_STORE_MIN     5000u
+#define DELETED_LARGE         200 /* messages of one user */
+
+/* These add one message with this date to what a report loses. home_ms: since when the store is the
+ * user's home. */
+void apply_deleted_loss(const struct apply *a, struct deleted *d, int64_t date);
+void apply_deleted_gain(struct apply *a, struct deleted *d, uint32_t store, uint64_t home_ms,
+                        int64_t date);
+/* What a store loses with a whole mailbox. Messages behind REPORT_SCAN_MAX rows count as old. */
+struct deleted apply_deleted_mailbox(struct apply *a, const struct mailbox_row *m,
+                                     const struct cursor_row *own);
+/* Adds this to the day of the user and of the store. Returns whether the losses are held. held: the
+ * feed has asked for that. */
+bool apply_deleted_count(struct apply *a, const char *user, uint32_t store, struct deleted d,
+                         bool held);
+/* An administrator has looked at the store's losses, so its day begins again. */
+void apply_deleted_accept(struct apply *a, uint32_t store);
+
 /* apply_held.c */
 
 /* Deletions in this mailbox are held from now on. Call apply_held_settle() after each change. */

@@ -1,6 +1,7 @@
-/* Held deletions: what a store has lost on a large scale stays in the record until an administrator
- * accepts it. The feed decides which deletions these are (base/deletions.h), and says so in its
- * report.
+/* Held deletions: what a store has lost by accident stays in the record until an administrator
+ * accepts it. The feed says so in its report if no client can have done it
+ * (mailhost/mailbox/accident.h). The record itself holds a store that loses too much
+ * (apply_deleted.c).
  *
  *   report    `hold`: the marks of the store go, so that no report counts the store as having the
  *             messages. A message that would be expunged stays, and is `held`. A mailbox that no
@@ -41,6 +42,7 @@ void apply_held_release(struct apply *a, const struct mailbox_row *m, const char
         memcpy(j.guid, m->guid, sizeof(j.guid));
         memcpy(j.user, user, strlen(user) + 1);
         rows_job_new(a->rows, &j);
+        apply_deleted_accept(a, m->held_store);
     }
 }
 

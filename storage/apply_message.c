@@ -1,7 +1,7 @@
 /* One message of one generation: its row, its tombstone, and the counters of its mailbox.
  *
  * A live row has a bit for each store that has the message, and knows which store reported it last.
- * A held row is live, too: the store that led the mailbox has lost the message on a large scale
+ * A held row is live, too: the store that led the mailbox has lost the message by accident
  * (apply_held.c).
  *
  * An expunged row stays, with its GUID, as long as its tombstone. So one scan finds all changes

@@ -19,7 +19,8 @@
  * A store that has become the home may have lost mail while it was a copy. So what its first report
  * of a mailbox lacks is only absent there, and stays in the record for the stores that have it.
  *
- * `hold`: the store has lost so much that an administrator has to accept it first (apply_held.c).
+ * `hold`: an administrator has to accept what the store has lost (apply_held.c). The same holds
+ * when the store has lost too much in a day (apply_deleted.c).
  *
  * A page that would remove more than REPORT_REMOVALS_MAX rows, or look at more than
  * REPORT_SCAN_MAX, is applied only up to some UID. The answer says in_progress and next_uid, and
@@ -35,6 +36,7 @@ struct page {
     const Mq__Report *c;
     uint32_t mailboxes; /* that the user has */
     uint32_t home;      /* the store; 0: none */
+    uint64_t home_ms;   /* since when */
     bool begins_home;   /* it is this store, by this report */
     bool new_home;      /* it is this store, whose last whole report was that of a copy */
     bool repairs;       /* an administrator has ordered that for the user */
@@ -51,6 +53,7 @@ struct page {
     struct mailbox_row *m;     /* NULL: unknown mailbox */
     struct cursor_row *cursor; /* NULL: unknown store */
     struct generation *g;
+    struct deleted lost;
     uint32_t scanned;
     uint32_t removal_count;
     uint32_t removals[REPORT_REMOVALS_MAX];
@@ -171,6 +174,7 @@ static void find_home(struct apply *a, struct page *p)
     p->repairs = owner.home.repair != REPAIR_NONE;
     p->begins_home = !p->c->home_elsewhere && apply_home_due(a, p->store, &owner);
     p->home = p->begins_home ? p->store : owner.home.store;
+    p->home_ms = p->begins_home ? a->rows->system.time_ms : owner.home.since_ms;
     p->new_home = p->home == p->store && p->cursor != NULL &&
                   (p->cursor->new_home || p->cursor->slot != p->m->lead_slot ||
                    p->cursor->reported_ms < owner.home.since_ms);
@@ -450,6 +454,9 @@ static bool collect(struct apply *a, struct page *p, struct env_cursor *rows, ui
         if (!listed && message_uid_used(&row, p->cursor->slot)) {
             p->removals[p->removal_count++] = uid;
         }
+        if (!listed && !row.expunged && (row.slots & (1u << p->cursor->slot)) != 0) {
+            apply_deleted_loss(a, &p->lost, row.date);
+        }
     }
     rows_fail(a->rows, s == STATUS_NOT_FOUND ? OK : s);
     return a->rows->failed == OK;
@@ -483,8 +490,14 @@ static void collect_all(struct apply *a, struct page *p)
 
 static void change_rows(struct apply *a, struct page *p)
 {
-    bool hold = p->hold && p->g == &p->m->current;
+    bool current = p->g == &p->m->current;
+    bool counts = current && p->leads && !p->new_home && (p->home == 0 || p->home == p->store);
+    bool hold = p->hold && current;
+    struct deleted gained = {0};
     collect_all(a, p);
+    if (counts) {
+        hold = apply_deleted_count(a, p->c->user, p->store, p->lost, hold);
+    }
     if (hold && p->removal_count > 0) {
         apply_held_begin(a, p->m, p->store);
     }
@@ -501,7 +514,11 @@ static void change_rows(struct apply *a, struct page *p)
     }
     for (size_t i = 0; i < p->c->n_messages && p->c->messages[i]->uid <= p->last; i++) {
         const Mq__Message *c = p->c->messages[i];
+        uint64_t had = p->cursor->messages;
         apply_message_upsert(a, p->m, p->g, p->cursor->slot, p->leads, unread, c);
+        if (counts && p->cursor->messages > had) {
+            apply_deleted_gain(a, &gained, p->store, p->home_ms, c->internal_date);
+        }
         if (c->uid >= p->g->uidnext) {
             p->g->uidnext = c->uid < UINT32_MAX ? c->uid + 1 : UINT32_MAX;
         }
@@ -509,6 +526,7 @@ static void change_rows(struct apply *a, struct page *p)
             p->g->highestmodseq = c->modseq;
         }
     }
+    (void)apply_deleted_count(a, p->c->user, p->store, gained, false);
     if (p->leads && p->c->uidnext > p->g->uidnext) {
         p->g->uidnext = p->c->uidnext;
     }
@@ -699,6 +717,12 @@ static enum status delete_mailbox(struct apply *a, struct page *p)
 {
     if (p->cursor != NULL) { /* else it is gone already, or never was there */
         bool hold = p->hold || (p->m->held_ms > 0 && !gave_way(a, p));
+        find_home(a, p);
+        if (p->m->lead_slot == p->cursor->slot && !p->new_home &&
+            (p->home == 0 || p->home == p->store)) {
+            struct deleted lost = apply_deleted_mailbox(a, p->m, p->cursor);
+            hold = apply_deleted_count(a, p->c->user, p->store, lost, hold);
+        }
         p->m = apply_mailbox_lost(a, p->m, p->cursor, p->c->user, hold);
         p->cursor = NULL;
     }

@@ -3,7 +3,8 @@
  * A message is lost with a site when a store there has it and no store elsewhere does. The same
  * holds for a mailbox. A store without a known site counts as a site of its own.
  *
- * The same walk finds the mailboxes with held deletions (apply_held.c).
+ * The same walk finds the mailboxes with held deletions (apply_held.c), and the users with a large
+ * deletion (apply_deleted.c).
  *
  * The counters of the cursors show which mailboxes have such messages, so only these are searched.
  * A page looks at LOSS_ROWS_MAX rows at most, but finishes a user's list of mailboxes. It says
@@ -76,6 +77,7 @@ static Mq__StoreSums *make_sums(struct query *q, const struct store_row *row)
     s->going = row->stage == STORE_GOING;
     s->held_mailboxes = row->held_mailboxes;
     s->held_messages = row->held_messages;
+    s->notes_changed = row->notes_changed;
     return s;
 }
 
@@ -198,6 +200,7 @@ struct loss {
     size_t messages;                 /* on this page */
     bool full;                       /* the page is; `after` says where the next begins */
     bool held;                       /* the question is for held deletions */
+    bool large;                      /* or for large ones */
     uint32_t places[STORES_MAX + 1]; /* of stores, once asked for */
     Mq__LossMessage **rows;          /* of all mailboxes of the page, one after the other */
     struct bytes user;
@@ -410,9 +413,27 @@ static void count_box(struct loss *l, const struct mailbox_row *m, void *arg)
     u->mailboxes_lost += slots.here != 0 && slots.elsewhere == 0;
 }
 
+static void list_large(struct loss *l, const struct user_day *day)
+{
+    struct query *q = l->q;
+    bool noted = day->noted_ms != 0 && user_day_lasts(day, q->system.time_ms);
+    Mq__LossUser *u = noted ? query_alloc(q, sizeof(*u)) : NULL;
+    if (u != NULL) {
+        mq__loss_user__init(u);
+        u->user = query_string(q, l->user);
+        u->deleted_messages = (uint64_t)day->lost.messages;
+        u->deleted_since_ms = day->since_ms;
+        q->result.loss_users[q->result.n_loss_users++] = u;
+    }
+}
+
 static void loss_of_user(struct loss *l, const struct owner_row *owner, bool resumed)
 {
     struct query *q = l->q;
+    if (l->large) {
+        list_large(l, &owner->day);
+        return;
+    }
     if (l->held) {
         if (!resumed) {
             memset(l->guid, 0, sizeof(l->guid));
@@ -521,7 +542,7 @@ enum status query_loss(struct query *q, const Mq__QueryLoss *c)
     struct bytes value;
     struct bytes site = apply_text(c->site);
     struct loss *l = query_alloc(q, sizeof(*l));
-    if ((site.size == 0) != (bool)c->held || site.size > SITE_BYTES_MAX) {
+    if ((site.size == 0) != (c->held || c->large) || site.size > SITE_BYTES_MAX) {
         return STATUS_INVALID;
     }
     if (l == NULL) {
@@ -531,11 +552,12 @@ enum status query_loss(struct query *q, const Mq__QueryLoss *c)
     l->q = q;
     l->limit = query_limit(c->limit);
     l->held = c->held;
+    l->large = c->large;
     if (!read_after(l, c->after)) {
         return STATUS_INVALID;
     }
     struct key k = key_text('s', site);
-    if (!l->held && query_get(q, TABLE_STORE, &k, &value) && value.size == 4) {
+    if (site.size > 0 && query_get(q, TABLE_STORE, &k, &value) && value.size == 4) {
         l->place = get_le32(value.data);
     }
     q->result.loss_users = query_alloc(q, l->limit * sizeof(*q->result.loss_users));

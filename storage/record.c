@@ -286,6 +286,12 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     w64(&p, r->home.generation);
     w64(&p, r->home.since_ms);
     w64(&p, r->home.changed_ms);
+    w64(&p, r->day.since_ms);
+    w64(&p, r->day.noted_ms);
+    w64(&p, (uint64_t)r->day.lost.messages);
+    w64(&p, (uint64_t)r->day.lost.old);
+    w64(&p, r->day.store_day_ms);
+    w64(&p, r->day.counted);
     w8(&p, (uint8_t)r->site.size);
     wbytes(&p, r->site.data, r->site.size);
     if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived) {
@@ -316,6 +322,12 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.generation = r64(&e);
     out_r->home.since_ms = r64(&e);
     out_r->home.changed_ms = r64(&e);
+    out_r->day.since_ms = r64(&e);
+    out_r->day.noted_ms = r64(&e);
+    out_r->day.lost.messages = (int64_t)r64(&e);
+    out_r->day.lost.old = (int64_t)r64(&e);
+    out_r->day.store_day_ms = r64(&e);
+    out_r->day.counted = r64(&e);
     out_r->site = rbytes(&e, r8(&e));
     out_r->home.repair_ms = e.left > 0 ? r64(&e) : 0;
     bool more = e.left > 0;
@@ -833,6 +845,9 @@ size_t store_row_encode(const struct store_row *r, uint8_t *out)
     w64(&p, r->homes);
     w64(&p, r->moves);
     w64(&p, r->homes_ms);
+    w64(&p, r->notes_changed);
+    w64(&p, r->day_ms);
+    w64(&p, r->day_lost);
     w8(&p, r->site_size);
     wbytes(&p, r->site, r->site_size);
     if (r->held_mailboxes != 0 || r->held_messages != 0) {
@@ -865,6 +880,9 @@ enum status store_row_decode(uint32_t number, struct bytes b, struct store_row *
     out_r->homes = r64(&e);
     out_r->moves = r64(&e);
     out_r->homes_ms = r64(&e);
+    out_r->notes_changed = r64(&e);
+    out_r->day_ms = r64(&e);
+    out_r->day_lost = r64(&e);
     out_r->site_size = r8(&e);
     struct bytes site = rbytes(&e, out_r->site_size);
     bool more = e.left > 0;

@@ -187,6 +187,24 @@ enum owner_stage {
     OWNER_GOES, /* a job removes what the user has */
     OWNER_EMPTY /* it is done; the directory may still have the user */
 };
+/* Lost messages, less those that were only moved (storage/apply_deleted.c). */
+struct deleted {
+    int64_t messages;
+    int64_t old; /* those of them that are older than DELETED_OLD_MS */
+};
+#define DELETED_DAY_MS (24ull * 3600 * 1000)
+struct user_day {
+    uint64_t since_ms; /* 0: nothing is counted */
+    uint64_t noted_ms; /* when the loss became large; 0: it is not */
+    struct deleted lost;
+    uint64_t store_day_ms, counted; /* the day of the store, and the user's part of its sum */
+};
+/* A note stays for a whole day, even if it comes in the last minute. */
+static inline bool user_day_lasts(const struct user_day *d, uint64_t now_ms)
+{
+    return d->since_ms != 0 &&
+           now_ms < (d->noted_ms != 0 ? d->noted_ms : d->since_ms) + DELETED_DAY_MS;
+}
 struct owner_row {
     uint32_t number;
     uint32_t mailboxes;
@@ -194,10 +212,11 @@ struct owner_row {
     uint64_t left_ms; /* when the last mailbox was deleted; 0: there is one, or there never was */
     uint64_t generation;
     struct home home;
+    struct user_day day;
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (107u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (155u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */
@@ -230,6 +249,8 @@ struct store_row {
     uint64_t homes_ms;       /* of the shard only: when a home has changed last */
     uint64_t held_mailboxes; /* of the shard only: with held deletions (storage/apply_held.c) */
     uint64_t held_messages;
+    uint64_t notes_changed;    /* of the shard only: rises with each change of a user's note */
+    uint64_t day_ms, day_lost; /* old messages lost since then (storage/apply_deleted.c) */
     uint8_t site_size;
     char site[SITE_BYTES_MAX];
 };

@@ -1,5 +1,5 @@
-/* clusterctl held list: the mail that stores have lost on a large scale, and that the record keeps
- * until somebody has looked.
+/* clusterctl held list: the mail that stores have lost by accident, and that the record keeps until
+ * somebody has looked.
  *
  * clusterctl held release [USER] accepts the loss, for a user or for all users of a store. It
  * accepts the deletions of one mailbox after the other. */

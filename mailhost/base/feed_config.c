@@ -61,9 +61,10 @@ const struct setting feed_config_table[] = {
         "dovecot", "inbox_replaced", FEED, inbox_replaced, "hold", "hold|delete",
         "what to do when a user's INBOX is gone or was replaced. hold: report nothing of this user "
         "as deleted, because the mail store may not be mounted. delete: report it as deleted"),
-    SETTING_CHOICE("dovecot", "mass_deletions", FEED, mass_deletions, "hold", "hold|delete",
-                   "what to do when much mail disappears at once. hold: the record keeps it until "
-                   "clusterctl held release. delete: it is deleted there, too"),
+    SETTING_CHOICE(
+        "dovecot", "mass_deletions", FEED, mass_deletions, "hold", "hold|delete",
+        "what to do when mail disappears in a way that no client causes. hold: the record "
+        "keeps it until clusterctl held release. delete: it is deleted there, too"),
     SETTING_STRING("dovecot", "hints", FEED, hints, "127.0.0.1:7412",
                    "where Dovecot sends hints: loopback address:port, or unix:/path for Dovecot "
                    "2.4; off: no hints. Run mailfeed configure after a change"),

@@ -24,7 +24,7 @@ struct report_box {                  /* what every page of a mailbox says */
     uint32_t uidvalidity, uidnext;
     uint64_t highestmodseq, from_modseq, to_modseq;
     bool subscribed;
-    bool hold; /* what is gone was lost on a large scale (base/deletions.h) */
+    bool hold; /* no client has deleted what is gone (accident.h) */
     bool home_elsewhere, reads_back;
 };
 

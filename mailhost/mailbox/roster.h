@@ -10,7 +10,6 @@
 #ifndef MQ_MAILHOST_MAILBOX_ROSTER_H
 #define MQ_MAILHOST_MAILBOX_ROSTER_H
 
-#include "base/deletions.h"
 #include "base/identity.h"
 #include "base/list.h"
 #include "mailhost/copy/copier.h"
@@ -44,10 +43,8 @@ struct feed_mailbox {
     uint64_t twin_hash; /* of another mailbox with this GUID, which is not reported; 0: none */
     uint32_t seen;      /* the last sweep that saw it */
     uint32_t subscribed_seen;
-    uint32_t messages;   /* that the record has of this store */
-    uint32_t lost_today; /* its part of the user's `day` */
-    uint64_t diverged;   /* UIDs under which this store has another message than the record */
-    enum mailbox_use use;
+    uint32_t messages; /* that the record has of this store */
+    uint64_t diverged; /* UIDs under which this store has another message than the record */
     bool present, subscribed;
     bool missed; /* in vain its user's last visit looked for it */
     /* Messages that the record has more than the store after the last full comparison. Not 0:
@@ -92,7 +89,8 @@ struct feed_user {
     unsigned unread_n;          /* how often that was in vain */
     uint64_t namespaces_hash;   /* of the last session's; 0 = no session yet */
     bool subscriptions_changed; /* a listing saw it: the next visit reads them */
-    struct deletions_day day;   /* what it lost that was not held */
+    uint64_t client_ms;         /* of the last hint about an IMAP or POP3 client; 0: none came */
+    uint64_t suspect_ms;        /* since then its losses wait for such a hint; 0: they do not */
     bool holding;               /* its losses are held until a visit has reported all of them */
     uint64_t not_before_ms;
     uint64_t hints_from_ms;    /* hints wait until then */
@@ -115,10 +113,9 @@ struct feed_user {
     /* A digest of its mailboxes in the last sweep, and the one for which it was copied without a
      * report. 0: it has no mailbox. */
     uint64_t listed, listed_copied;
-    bool expects_mail;  /* its next visit is a quick one */
-    bool copier_looks;  /* the copier has asked for it, and expects no mail */
-    unsigned misled;    /* such visits in a row that found nothing */
-    uint64_t raised_ms; /* when this store became the home, and skipped UIDs; 0: it did not */
+    bool expects_mail; /* its next visit is a quick one */
+    bool copier_looks; /* the copier has asked for it, and expects no mail */
+    unsigned misled;   /* such visits in a row that found nothing */
     struct copy_user copy;
     struct readback_user readback;
     char name[];

@@ -222,6 +222,7 @@ static void lines_output(struct child *c, const uint8_t *data, size_t size)
 
 static void users_known(struct sweep *s)
 {
+    s->world->nobody_listed = s->users_seen == 0;
     s->apart_from = s->users.size;
     if (buffer_append(&s->users, s->apart.data, s->apart.size) != OK) {
         finish(s, STATUS_TOO_BIG);
@@ -571,20 +572,10 @@ void sweep_look(struct sweep *s)
     chunk_next(s);
 }
 
-static void count_messages(void *arg, struct feed_user *u)
-{
-    struct sweep *s = arg;
-    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
-        s->world->messages += u->mailboxes[i].messages;
-    }
-}
-
 void sweep_start(struct sweep *s)
 {
     begin(s);
     s->whole = true;
-    s->world->messages = 0;
-    roster_each(s->roster, count_messages, s);
     s->users_seen = 0;
     s->names_refused = 0;
     buffer_clear(&s->users);

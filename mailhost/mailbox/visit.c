@@ -158,7 +158,6 @@ void visit_add_box(struct visit *v, const struct listing_row *row)
         .highestmodseq = row->highestmodseq,
         .messages = row->messages,
         .had = known ? m->messages : 0,
-        .lost_today = known ? m->lost_today : 0,
         .had_uidnext = counts_on ? m->cursor.uidnext : row->uidnext,
         .name = name,
     };
@@ -393,91 +392,69 @@ bool visit_box_differs(struct visit *v, const struct visit_box *b)
 
 /* ---- what was lost ---- */
 
-/* The mailboxes that the listing lacks. whole: it lacks none by mistake. */
-static void count_gone(struct visit *v, bool whole)
+static void count_gone(struct visit *v)
 {
-    struct deletions *d = &v->gone_losses;
-    deletions_pass_day(&v->user->day, uv_now(v->world->loop));
-    deletions_init(d, &v->user->day);
-    for (uint32_t i = 0; whole && i < v->user->mailboxes_n; i++) {
+    uint64_t inbox = feed_name_hash("INBOX");
+    v->judged_whole = !v->restores && !v->inbox_held;
+    for (uint32_t i = 0; v->judged_whole && i < v->user->mailboxes_n; i++) {
         const struct feed_mailbox *m = &v->user->mailboxes[i];
         if (m->present && !listed(v->boxes, v->boxes_n, &m->guid)) {
-            deletions_count(
-                d, &(struct deletions_box){.use = m->use, .had = m->messages, .gone = true});
+            accident_count(&v->gone_sums,
+                           &(struct accident_box){
+                               .had = m->messages, .inbox = m->name_hash == inbox, .gone = true});
         }
     }
 }
 
-static struct deletions count_losses(const struct visit *v)
+/* A missing hint says something only if hints have worked since the user was last seen whole. */
+static enum accident_client client_of(const struct visit *v)
 {
-    struct deletions d = v->gone_losses;
-    /* Skipped UIDs would look like new messages that have replaced the old ones. */
-    bool skipped = v->restores || v->user->clean_ms < v->user->raised_ms;
-    char name[MAILBOX_NAME_MAX + 1];
-    for (uint32_t i = 0; i < v->boxes_n; i++) {
-        const struct visit_box *b = &v->boxes[i];
-        visit_report_name(v, b->name, name);
-        deletions_count(
-            &d,
-            &(struct deletions_box){
-                .use = deletions_use(name),
-                .ever = b->uidnext - 1,
-                .came = !skipped && b->uidnext > b->had_uidnext ? b->uidnext - b->had_uidnext : 0,
-                .had = b->had,
-                .has = b->messages,
-                .went_back = b->uidnext < b->had_uidnext,
-                .lost_today = d.day.since_ms != 0 ? b->lost_today : 0,
-            });
+    const struct feed_user *u = v->user;
+    uint64_t hinted_ms = v->world->hinted_ms;
+    if (u->client_ms != 0 && u->client_ms + ACCIDENT_HINT_MS >= u->clean_ms) {
+        return CLIENT_AT_WORK;
     }
-    return d;
+    return v->judged_whole && hinted_ms != 0 && hinted_ms <= u->clean_ms ? CLIENT_ABSENT
+                                                                         : CLIENT_UNKNOWN;
 }
 
 /* If the visit fails, the next one must not believe the rest of the losses. So the decision stays
  * with the user until all is reported. */
-void visit_judge_losses(struct visit *v)
+bool visit_judge_losses(struct visit *v)
 {
-    struct visit_world *w = v->world;
-    struct deletions d = count_losses(v);
-    deletions_pass_day(&w->day, uv_now(w->loop));
-    struct deletions_day store = w->day;
-    store.had = store.since_ms != 0 ? store.had : w->messages;
-    enum deletions_limit limit = deletions_judge(&d, &store);
-    v->lost = deletions_lost(&d);
-    v->had = d.had;
-    if (!v->user->leads || w->config->mass_deletions != MASS_DELETIONS_HOLD) {
-        return; /* what a copy loses is only absent there */
+    struct feed_user *u = v->user;
+    struct accident_sums sums = v->gone_sums;
+    uint64_t now_ms = uv_now(v->world->loop);
+    if (u->holding || !u->leads || v->world->config->mass_deletions != MASS_DELETIONS_HOLD) {
+        return true; /* what a copy loses is only absent there */
     }
-    if (limit != DELETIONS_PASS && !v->user->holding) {
-        v->user->holding = true;
-        log_warn("event=feed.deletions_held user=%s messages=%llu of=%llu folders=%u limit=%s",
-                 v->user->name, (unsigned long long)v->lost, (unsigned long long)d.had,
-                 d.folders_lost, deletions_limit_name(limit));
+    for (const struct visit_box *b = v->boxes; b < v->boxes + v->boxes_n; b++) {
+        accident_count(&sums, &(struct accident_box){.had = b->had,
+                                                     .has = b->messages,
+                                                     .had_uidnext = b->had_uidnext,
+                                                     .uidnext = b->uidnext,
+                                                     .inbox = strcmp(b->name, "INBOX") == 0});
     }
+    enum accident found = accident_judge(&sums, client_of(v));
+    if (found == ACCIDENT_NONE) {
+        return true;
+    }
+    u->suspect_ms = u->suspect_ms != 0 ? u->suspect_ms : now_ms;
+    if (found != ACCIDENT_WENT_BACK && v->world->hinted_ms != 0 &&
+        now_ms < u->suspect_ms + ACCIDENT_HINT_MS) {
+        visit_over(v, VISIT_RESUME, "much mail is gone, and the hint of a client may still come");
+        return false;
+    }
+    u->holding = true;
+    log_warn("event=feed.deletions_held user=%s had=%llu has=%llu folders=%u why=%s", u->name,
+             (unsigned long long)sums.had, (unsigned long long)sums.has, sums.folders_lost,
+             accident_name(found));
+    return true;
 }
 
-/* All is reported: the losses count for the next 24 hours, unless they are held. */
-static void note_losses(struct visit *v)
-{
-    struct visit_world *w = v->world;
-    uint64_t now_ms = uv_now(w->loop);
-    if (!v->user->holding) {
-        for (uint32_t i = 0; v->lost > 0 && i < v->boxes_n; i++) {
-            const struct visit_box *b = &v->boxes[i];
-            struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
-            uint32_t fewer = b->had > b->messages ? b->had - b->messages : 0;
-            if (m != NULL) {
-                m->lost_today = (v->user->day.since_ms != 0 ? m->lost_today : 0) +
-                                (fewer < v->lost ? fewer : (uint32_t)v->lost);
-            }
-        }
-        deletions_note(&v->user->day, now_ms, v->had, v->lost);
-        deletions_note(&w->day, now_ms, w->messages, v->lost);
-    }
-    v->user->holding = false;
-}
-
-/* Dovecot no longer knows the user, so the store has lost all of its mailboxes. An unknown user may
- * also be a fault of the user database. So the record keeps what no other store has. */
+/* Dovecot no longer knows the user, so the store has lost all of its mailboxes. That is an ordinary
+ * deletion, unless the user database has lost everybody. The copy stays as it is in both cases,
+ * because an unknown user has no runs. */
 static void user_lost(struct visit *v)
 {
     v->unknown_user = true;
@@ -489,7 +466,7 @@ static void user_lost(struct visit *v)
         visit_over(v, VISIT_UNKNOWN_USER, "Dovecot has no such user");
         return;
     }
-    v->user->holding = true;
+    v->user->holding |= v->world->nobody_listed;
     v->step = VISIT_DELETED;
     visit_advance(v);
 }
@@ -600,8 +577,6 @@ static void after_listing(struct visit *v)
             leave_out_twins(v);
         }
         note_missed(v);
-        count_gone(v, succeeded && !v->restores && v->listing.bad == 0 && v->rows_short == 0);
-        visit_judge_losses(v);
     }
     if (!succeeded && (v->boxes_n == 0 || v->child.timed_out || v->listing_status != OK)) {
         snprintf(v->incomplete, sizeof(v->incomplete), "nothing could be listed");
@@ -616,6 +591,7 @@ static void after_listing(struct visit *v)
         listing_incomplete(v);
     } else if (v->listings == 1) {
         look_at_inbox(v);
+        count_gone(v);
         if (!v->inbox_held && find_gone(v) != OK) {
             visit_over(v, VISIT_FAILED, "out of memory");
             return;
@@ -625,8 +601,10 @@ static void after_listing(struct visit *v)
             return;
         }
     }
-    v->step = VISIT_DELETED;
-    visit_advance(v);
+    if (visit_judge_losses(v)) {
+        v->step = VISIT_DELETED;
+        visit_advance(v);
+    }
 }
 
 /* ---- what comes next ---- */
@@ -687,9 +665,8 @@ void visit_reported(struct visit *v)
     } else if (lacks_inbox(v)) {
         visit_over(v, VISIT_FAILED, "Dovecot lists no INBOX of this user");
     } else {
-        if (!v->left_over) {
-            note_losses(v);
-        }
+        v->user->holding &= v->left_over;
+        v->user->suspect_ms = 0;
         visit_over(v, VISIT_OK, "ok");
     }
 }

@@ -10,9 +10,9 @@
  *             because they may have been renamed under it. Only what both lack counts as
  *             deleted. A mailbox that is not to be reported (visit_maybe_own) counts as not
  *             listed, so that it leaves the records.
- *   DELETED   The visit reports what is gone, under the lease. If that is too much for an ordinary
- *             day (base/deletions.h), this report and those of the session say `hold`: the record
- *             keeps what is missing. A user that Dovecot no longer knows has lost everything.
+ *   DELETED   The visit reports what is gone, under the lease. If no client can have done that
+ *             (accident.h), this report and those of the session say `hold`: the record keeps what
+ *             is missing. A user that Dovecot no longer knows has lost everything.
  *   SESSION   doveadm exec imap -u USER: for each mailbox that differs, pages are read and reported
  *             one at a time. Mailboxes are read in the order of GUIDs, from the one behind
  *             `died_at` on. There the last session died, so that mailbox comes last and holds up no
@@ -23,7 +23,8 @@
  *
  * How a visit ends:
  *   OK            all is reported
- *   RESUME        the cluster stands elsewhere than the roster believed: visit again soon
+ *   RESUME        the cluster stands elsewhere than the roster believed, or a loss waits for its
+ *                 hint: visit again soon
  *   LEASE_HELD    another feed has this user
  *   UNASSIGNED    no shard has the user
  *   UNKNOWN_USER  Dovecot has no such user
@@ -39,6 +40,7 @@
 #define MQ_MAILHOST_MAILBOX_VISIT_H
 
 #include "mailhost/dovecot/namespace_settings.h"
+#include "mailhost/mailbox/accident.h"
 #include "mailhost/mailbox/report.h"
 #include "mailhost/mailbox/roster.h"
 #include "mailhost/process/child.h"
@@ -69,8 +71,8 @@ struct visit_world { /* what all visits share; borrowed */
     struct buffer session_settings;       /* of the last sweep; owned by the sweep */
     struct namespace_settings configured; /* by the last sweep */
     uint32_t looks;                       /* sweeps and looks begun: the number of the newest */
-    struct deletions_day day;             /* what all users lost that was not held */
-    uint64_t messages;                    /* of all users, when the last sweep began */
+    uint64_t hinted_ms;                   /* of the first hint from Dovecot; 0: none came */
+    bool nobody_listed;                   /* the last list of users was empty */
     char separator;                       /* of this server; learnt from the first session */
     /* The namespaces of the last session. They count for a user whose own last session had the
      * same. */
@@ -104,8 +106,8 @@ struct visit_box { /* one row of the listing */
     uint32_t uidvalidity, uidnext;
     uint64_t highestmodseq;
     uint32_t messages;
-    uint32_t had, had_uidnext, lost_today; /* as the last report has it */
-    char *name;                            /* the server's separator */
+    uint32_t had, had_uidnext; /* as the last report has it */
+    char *name;                /* the server's separator */
     bool visited;
 };
 
@@ -133,12 +135,12 @@ struct visit {
     struct listing listing;
     enum status listing_status;
     unsigned listings;
-    bool inbox_held;    /* see visit_inbox_replaced */
-    bool restores;      /* missing mailboxes are on their way back (mailhost/copy/repair.h) */
-    bool unknown_user;  /* Dovecot has no such user; it has lost all that is recorded */
-    uint64_t lost, had; /* messages; see base/deletions.h */
-    struct deletions gone_losses; /* by mailboxes that the listing lacks */
-    uint32_t rows_short;          /* that lack a column */
+    bool inbox_held;   /* see visit_inbox_replaced */
+    bool restores;     /* missing mailboxes are on their way back (mailhost/copy/repair.h) */
+    bool unknown_user; /* Dovecot has no such user; it has lost all that is recorded */
+    bool judged_whole; /* the listing lacks no mailbox by mistake, and has the old INBOX */
+    struct accident_sums gone_sums; /* of the mailboxes that the listing lacks */
+    uint32_t rows_short;            /* that lack a column */
     char incomplete[400]; /* what was not listed, and what Dovecot said; empty: it was whole */
     struct visit_box *boxes;
     uint32_t boxes_n, boxes_capacity;
@@ -153,7 +155,7 @@ struct visit {
     struct imap_pull pull;
     bool subscriptions_wanted;
     struct buffer input;
-    uint32_t box_first, boxes_tried; /* where it began, and how many had their turn */
+    uint32_t box_first, boxes_tried; /* where it began, and the turns of both rounds */
     uint32_t box_at, boxes_failed;
     char failed_name[PROBLEM_NAME_SIZE]; /* of the last of them */
     enum problem_cause failed_cause;     /* CAUSE_UNREAD if nothing better is known */

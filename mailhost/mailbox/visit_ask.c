@@ -100,7 +100,6 @@ static enum status take_cursor(struct visit *v, const Mq__Cursor *c)
             (struct readback_box){.from_uid = {c->cursor->unread_uid, c->cursor->damaged > 0},
                                   .damaged = c->cursor->damaged,
                                   .scrubbed_ms = c->cursor->scrubbed_ms};
-        m->use = deletions_use(c->name);
         v->user->leads = v->user->leads || c->cursor->lead;
         v->query_after = guid;
     }

@@ -31,8 +31,9 @@ void visit_session_resync(struct visit *v);
 /* The slice under way is applied: the roster moves, the next slice or page follows. */
 void visit_slice_applied(struct visit *v, const struct report_place *place);
 bool visit_box_differs(struct visit *v, const struct visit_box *b);
-/* Decides whether the losses of this visit are held. */
-void visit_judge_losses(struct visit *v);
+/* Decides whether the losses of this visit are held. False: that is not known yet, and the visit is
+ * over. */
+bool visit_judge_losses(struct visit *v);
 /* The name as reports have it. */
 void visit_report_name(const struct visit *v, const char *name, char out[MAILBOX_NAME_MAX + 1]);
 

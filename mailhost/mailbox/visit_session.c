@@ -118,13 +118,12 @@ static bool page_says_nothing(struct visit *v, const struct visit_box *b)
 
 /* Messages may have disappeared since the mailboxes were listed. Their number at EXAMINE is that of
  * the pages, and nothing may be reported that was not judged. */
-static void judge_again(struct visit *v, struct visit_box *b)
+static bool judge_again(struct visit *v, struct visit_box *b)
 {
-    if (b->messages != v->pull.exists || b->uidnext != v->pull.uidnext) {
-        b->messages = v->pull.exists;
-        b->uidnext = v->pull.uidnext;
-        visit_judge_losses(v);
-    }
+    bool same = b->messages == v->pull.exists && b->uidnext == v->pull.uidnext;
+    b->messages = v->pull.exists;
+    b->uidnext = v->pull.uidnext;
+    return same || visit_judge_losses(v);
 }
 
 void visit_report_page(struct visit *v)
@@ -140,7 +139,9 @@ void visit_report_page(struct visit *v)
 static bool report_page(struct visit *v)
 {
     struct visit_box *b = &v->boxes[v->box_at];
-    judge_again(v, b);
+    if (!judge_again(v, b)) {
+        return true;
+    }
     visit_fill_box(v, imap_pull_subscribed(&v->pull, b->name));
     if (v->step == VISIT_DISCARDING || page_says_nothing(v, b)) {
         return false;
@@ -194,7 +195,6 @@ static enum status move_cursor(struct visit *v, const struct report_place *place
         m->subscribed = v->box.subscribed;
         m->messages = v->boxes[v->box_at].messages;
         m->diverged = place->diverged;
-        m->use = deletions_use(v->box_name);
         return OK;
     }
     if (m->cursor.uidvalidity != v->box.uidvalidity) {
@@ -315,12 +315,15 @@ static void box_failed(struct visit *v, const struct visit_box *b, enum problem_
     snprintf(v->failed_name, sizeof(v->failed_name), "%s", b->name);
 }
 
+/* The first round takes the mailboxes that have grown. So the record learns of a moved message
+ * before it counts the loss (storage/apply_deleted.c). */
 static void next_box(struct visit *v)
 {
-    for (; v->boxes_tried < v->boxes_n; v->boxes_tried++) {
+    for (; v->boxes_tried < 2 * v->boxes_n; v->boxes_tried++) {
         v->box_at = (v->box_first + v->boxes_tried) % v->boxes_n;
         struct visit_box *b = &v->boxes[v->box_at];
-        if (!wanted(v, b)) {
+        bool early = b->messages > b->had && uuid_zero(&v->user->died_at);
+        if ((v->boxes_tried < v->boxes_n && !early) || !wanted(v, b)) {
             continue;
         }
         const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);

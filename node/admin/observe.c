@@ -176,6 +176,22 @@ static void see_why(const struct build *b, struct observed_shard *s)
     }
 }
 
+static void see_deleted(const Mq__ShardView *said, struct deleted_mail *d)
+{
+    *d = (struct deleted_mail){.held_mailboxes = said->held_mailboxes,
+                               .held_messages = said->held_messages,
+                               .more_held_users = said->more_held_users,
+                               .large_users = said->large_users,
+                               .largest_messages = said->largest_messages,
+                               .largest_since_ms = said->largest_since_ms};
+    for (; d->held_users_n < said->n_held_users && d->held_users_n < DELETED_NAMED;
+         d->held_users_n++) {
+        snprintf(d->held_users[d->held_users_n], DELETED_NAME_SIZE, "%s",
+                 said->held_users[d->held_users_n]);
+    }
+    snprintf(d->largest_user, sizeof(d->largest_user), "%s", said->largest_user);
+}
+
 /* What the data node that leads has counted. A witness that claims the lead must not hide it. */
 static void see_counts(const struct build *b, struct observed_shard *s)
 {
@@ -189,8 +205,7 @@ static void see_counts(const struct build *b, struct observed_shard *s)
     if (said == NULL) {
         return;
     }
-    s->held_mailboxes = said->held_mailboxes;
-    s->held_messages = said->held_messages;
+    see_deleted(said, &s->deleted);
     if (said->full_table != NULL && said->full_table->table < ALLOWANCE_TABLES) {
         s->full.table = (enum allowance_table)said->full_table->table;
         s->full.used = said->full_table->used;

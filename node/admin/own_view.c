@@ -34,11 +34,13 @@ struct shard_item {
     Mq__SiteHolding sites[HOLDINGS_ROWS_MAX];
     Mq__SiteHolding *site_pointers[HOLDINGS_ROWS_MAX];
     Mq__FullTable full;
+    char *held_users[DELETED_NAMED];
     struct shard_view v;
 };
 
 struct own {
     struct own_view *from;
+    bool with_users;
     Mq__NodeView view;
     Mq__Hearing hears[NODES_MAX];
     Mq__Hearing *hears_pointers[NODES_MAX];
@@ -114,6 +116,25 @@ static void count_shard(void *n, struct shard *s)
     *(size_t *)n += *(size_t *)n < SHARDS_MAX;
 }
 
+static void own_deleted(struct shard_item *item, const struct deleted_mail *d, bool with_users)
+{
+    Mq__ShardView *v = &item->view;
+    v->held_mailboxes = d->held_mailboxes;
+    v->held_messages = d->held_messages;
+    if (!with_users) {
+        return;
+    }
+    for (; v->n_held_users < d->held_users_n; v->n_held_users++) {
+        item->held_users[v->n_held_users] = (char *)(uintptr_t)d->held_users[v->n_held_users];
+    }
+    v->held_users = item->held_users;
+    v->more_held_users = d->more_held_users;
+    v->large_users = d->large_users;
+    v->largest_user = (char *)(uintptr_t)d->largest_user;
+    v->largest_messages = d->largest_messages;
+    v->largest_since_ms = d->largest_since_ms;
+}
+
 static void add_shard(void *arg, struct shard *s)
 {
     struct own *o = arg;
@@ -161,8 +182,7 @@ static void add_shard(void *arg, struct shard *s)
     item->view.full_table = holdings_full(from->holdings, v->shard, &item->full);
     const struct shard_holdings *holdings = holdings_of(from->holdings, v->shard);
     if (holdings != NULL) {
-        item->view.held_mailboxes = holdings->held_mailboxes;
-        item->view.held_messages = holdings->held_messages;
+        own_deleted(item, &holdings->deleted, o->with_users);
     }
     for (size_t i = 0; i < item->view.n_sites; i++) {
         item->site_pointers[i] = &item->sites[i];
@@ -274,12 +294,14 @@ static void fill_node(struct own *o)
         waiting_us > v->fsync_us ? waiting_us : v->fsync_us; /* a sync that hangs never ends */
 }
 
-struct block *own_view_pack(struct own_view *own_view)
+/* NULL without memory. */
+static struct block *own_view_pack(struct own_view *own_view, bool with_users)
 {
     struct own own;
     struct own *o = &own;
     memset(&own, 0, sizeof(own));
     o->from = own_view;
+    o->with_users = with_users;
     mq__node_view__init(&o->view);
     o->now_ms = clock_monotonic_ms(&clock_system);
     host_each_shard(own_view->self->host, count_shard, &o->capacity);
@@ -301,7 +323,7 @@ struct block *own_view_pack(struct own_view *own_view)
 
 Mq__NodeView *own_view_new(struct own_view *v)
 {
-    struct block *b = own_view_pack(v);
+    struct block *b = own_view_pack(v, true);
     Mq__NodeView *view = b != NULL ? mq__node_view__unpack(NULL, b->size, b->data) : NULL;
     block_unref(b);
     return view;
@@ -329,11 +351,14 @@ static void disk_done(struct job *j)
 
 /* ---- sending ---- */
 
-static void send_all(struct own_view *v)
+/* A witness must not learn the names of users. */
+static void send_view(struct own_view *v, bool to_witnesses)
 {
-    struct block *b = own_view_pack(v);
-    for (uint32_t i = 1; b != NULL && i <= NODES_MAX; i++) {
-        struct link *l = links_find(v->links, i);
+    const struct layout_node *nodes = v->self->layout->nodes;
+    struct block *b = own_view_pack(v, !to_witnesses);
+    for (uint32_t i = 0; b != NULL && i < v->self->layout->nodes_n; i++) {
+        bool wanted = (nodes[i].role == ROLE_WITNESS) == to_witnesses;
+        struct link *l = wanted ? links_find(v->links, nodes[i].node) : NULL;
         if (l != NULL) {
             (void)link_send_frame(l, CHANNEL_CONTROL, FRAME_PEER_VIEW, (struct bytes){NULL, 0},
                                   (struct bytes){b->data, b->size});
@@ -359,7 +384,8 @@ void own_view_tick(struct own_view *v, uint64_t now_ms)
     watch_time(v, now_ms);
     if (now_ms - v->sent_ms >= VIEW_MS) {
         v->sent_ms = now_ms;
-        send_all(v);
+        send_view(v, false);
+        send_view(v, true);
     }
     if (!v->disk_running && (v->disk_asked_ms == 0 || now_ms - v->disk_asked_ms >= DISK_MS) &&
         !v->self->stopping) {

@@ -44,9 +44,7 @@ struct own_view {
 };
 
 void own_view_tick(struct own_view *v, uint64_t now_ms);
-/* As of now, packed into a new block. NULL without memory. */
-struct block *own_view_pack(struct own_view *v);
-/* The same, decoded. The caller frees it. */
+/* As of now. The caller frees it. NULL without memory. */
 Mq__NodeView *own_view_new(struct own_view *v);
 
 #endif

@@ -63,16 +63,12 @@ void holdings_add(struct shard_holdings *s, const Mq__StoreSums *store)
 
 /* ---- the job ---- */
 
-static enum status ask(struct replica *r, uint32_t after, Mq__QueryResult **out_result)
+static enum status ask(struct replica *r, const Mq__Query *q, Mq__QueryResult **out_result)
 {
-    uint8_t packed[32];
+    uint8_t packed[512]; /* the longest has the name of a user */
     struct buffer out;
-    Mq__Query q = MQ__QUERY__INIT;
-    Mq__QueryStores body = MQ__QUERY_STORES__INIT;
-    body.after = after;
-    q.body_case = MQ__QUERY__BODY_STORES;
-    q.stores = &body;
-    struct bytes query = {packed, mq__query__pack(&q, packed)};
+    must(mq__query__get_packed_size(q) <= sizeof(packed));
+    struct bytes query = {packed, mq__query__pack(q, packed)};
     buffer_init(&out, FRAME_PAYLOAD_MAX);
     enum status s = replica_query(r, query, &out);
     *out_result = s == OK ? mq__query_result__unpack(NULL, out.size, out.data) : NULL;
@@ -89,26 +85,96 @@ static void keep_full(struct full_table *f, const Mq__FullTable *said)
     snprintf(f->holder, sizeof(f->holder), "%s", said->holder);
 }
 
-static void sum_up(struct holdings_ask *a)
+static void take_names(struct deleted_mail *d, const Mq__QueryResult *r)
+{
+    for (size_t i = 0; i < r->n_loss_mailboxes && !d->more_held_users; i++) {
+        const char *user = r->loss_mailboxes[i]->user;
+        bool known = d->held_users_n > 0 && strcmp(d->held_users[d->held_users_n - 1], user) == 0;
+        d->more_held_users = !known && d->held_users_n == DELETED_NAMED;
+        if (!known && !d->more_held_users) {
+            snprintf(d->held_users[d->held_users_n++], DELETED_NAME_SIZE, "%s", user);
+        }
+    }
+    for (size_t i = 0; i < r->n_loss_users; i++) {
+        const Mq__LossUser *u = r->loss_users[i];
+        d->large_users++;
+        if (u->deleted_messages > d->largest_messages) {
+            d->largest_messages = u->deleted_messages;
+            d->largest_since_ms = u->deleted_since_ms;
+            snprintf(d->largest_user, sizeof(d->largest_user), "%s", u->user);
+        }
+    }
+}
+
+/* Returns false if a page could not be read. */
+static bool read_names(struct replica *r, bool held, struct deleted_mail *d)
+{
+    Mq__Query q = MQ__QUERY__INIT;
+    Mq__QueryLoss body = MQ__QUERY_LOSS__INIT;
+    Mq__QueryResult *page = NULL, *next = NULL;
+    q.body_case = MQ__QUERY__BODY_LOSS;
+    q.loss = &body;
+    body.held = held;
+    body.large = !held;
+    bool more = true;
+    while (more && ask(r, &q, &next) == OK) {
+        mq__query_result__free_unpacked(page, NULL);
+        page = next;
+        take_names(d, page);
+        body.after = page->loss_after;
+        more = page->more && !(held && d->more_held_users);
+    }
+    mq__query_result__free_unpacked(page, NULL);
+    return !more;
+}
+
+/* a->found still has the names of the last turn. */
+static bool follow_deleted(struct holdings_ask *a, const Mq__StoreSums *sums, uint64_t now_ms)
+{
+    struct shard_holdings *s = &a->found;
+    struct deleted_mail *d = &s->deleted;
+    bool due = s->names_ms == 0 || now_ms - s->names_ms >= HOLDINGS_NAMES_MS, read = true;
+    if (due || d->held_mailboxes != sums->held_mailboxes) {
+        d->held_users_n = 0;
+        d->more_held_users = false;
+        read = sums->held_mailboxes == 0 || read_names(a->replica, true, d);
+    }
+    if (due || s->notes_changed != sums->notes_changed) {
+        d->large_users = d->largest_messages = 0;
+        d->largest_user[0] = '\0';
+        read = read && (sums->notes_changed == 0 || read_names(a->replica, false, d));
+    }
+    d->held_mailboxes = sums->held_mailboxes;
+    d->held_messages = sums->held_messages;
+    s->notes_changed = sums->notes_changed;
+    s->names_ms = !read ? 0 : due ? now_ms : s->names_ms;
+    return read;
+}
+
+static void sum_up(struct holdings_ask *a, uint64_t now_ms)
 {
     Mq__QueryResult *result;
-    uint32_t after = 0;
-    bool more = true;
-    memset(&a->found, 0, sizeof(a->found));
-    while (more && ask(a->replica, after, &result) == OK) {
+    Mq__Query q = MQ__QUERY__INIT;
+    Mq__QueryStores body = MQ__QUERY_STORES__INIT;
+    bool more = true, named = true;
+    q.body_case = MQ__QUERY__BODY_STORES;
+    q.stores = &body;
+    a->found = (struct shard_holdings){.deleted = a->found.deleted,
+                                       .notes_changed = a->found.notes_changed,
+                                       .names_ms = a->found.names_ms};
+    while (more && named && ask(a->replica, &q, &result) == OK) {
         for (size_t i = 0; i < result->n_stores; i++) {
             holdings_add(&a->found, result->stores[i]);
-            after = result->stores[i]->number;
+            body.after = result->stores[i]->number;
         }
         if (result->full_table != NULL) {
             keep_full(&a->found.full, result->full_table);
         }
         if (result->shard_sums != NULL) {
-            a->found.held_mailboxes = result->shard_sums->held_mailboxes;
-            a->found.held_messages = result->shard_sums->held_messages;
+            named = follow_deleted(a, result->shard_sums, now_ms);
         }
         more = result->more && result->n_stores > 0;
-        a->found.known = !more;
+        a->found.known = !more && named;
         mq__query_result__free_unpacked(result, NULL);
     }
 }
@@ -117,7 +183,7 @@ static void work(struct job *j)
 {
     struct holdings *h = container_of(j, struct holdings, job);
     for (uint32_t i = 0; i < h->asked_n; i++) {
-        sum_up(&h->asked[i]);
+        sum_up(&h->asked[i], h->asked_ms);
     }
 }
 
@@ -143,6 +209,7 @@ void holdings_tick(struct holdings *h, uint64_t now_ms)
         if (ns->leads && ns->replica != NULL) {
             h->asked[h->asked_n].shard = i;
             h->asked[h->asked_n].replica = ns->replica;
+            h->asked[h->asked_n].found = h->by_shard[i];
             h->asked_n++;
         }
     }

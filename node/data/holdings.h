@@ -1,17 +1,20 @@
 /* What each store holds of the shards that this node leads, for its view. One job on a read thread
- * reads the counters in the shards' states (QueryStores) each HOLDINGS_MS; it never scans. */
+ * reads the counters in the shards' states (QueryStores) each HOLDINGS_MS. It scans only for the
+ * names of users with held or large deletions, and only when these counters have changed. */
 #ifndef MQ_NODE_HOLDINGS_H
 #define MQ_NODE_HOLDINGS_H
 
 #include "base/executor.h"
 #include "base/identity.h"
 #include "proto/api.pb-c.h"
+#include "raft/rules/observation.h"
 
 struct self;
 struct shards;
 struct replica;
 
-#define HOLDINGS_MS 1000u
+#define HOLDINGS_MS       1000u
+#define HOLDINGS_NAMES_MS 60000u /* a note ends by time, and a user may be renamed */
 /* Rows of one shard. A store with mailboxes gets its own while there are fewer than the first
  * number. Other stores are summed by site, and the last row takes all further sites. */
 #define HOLDINGS_STORES_MAX 24u
@@ -34,7 +37,9 @@ struct shard_holdings {
     bool known;
     uint32_t n;
     struct full_table full;
-    uint64_t held_mailboxes, held_messages; /* deletions that wait for an administrator */
+    struct deleted_mail deleted;
+    uint64_t notes_changed; /* of the shard, when the names were read */
+    uint64_t names_ms;      /* when all of them were read */
     struct holding sites[HOLDINGS_ROWS_MAX];
 };
 

@@ -404,25 +404,6 @@ static void full_table(const struct observed_shard *s, struct findings *f)
     sentence_add(&text, "%s", tables[s->full.table].next);
 }
 
-static void held(const struct observed_shard *s, struct findings *f)
-{
-    struct sentence text;
-    if (s->held_mailboxes == 0) {
-        return;
-    }
-    struct finding *at = findings_add(f, FINDING_HELD, SEVERITY_YELLOW, s->name);
-    finding_text(at, &text);
-    sentence_add(&text,
-                 "%s in %s of %s %s mail store. That is more than on an ordinary day, so the "
-                 "record keeps %s until you have looked",
-                 COUNT(s->held_messages, "message", "messages"),
-                 COUNT(s->held_mailboxes, "mailbox", "mailboxes"), s->name,
-                 s->held_messages == 1 ? "is missing in its" : "are missing in their",
-                 s->held_messages == 1 ? "it" : "them");
-    finding_next(at, &text);
-    sentence_add(&text, "clusterctl held list shows whose they are");
-}
-
 /* Every node runs a release that understands more than the cluster uses. */
 static void level(const struct observation *o, struct findings *f)
 {
@@ -479,7 +460,6 @@ void condition_judge(const struct observation *o, struct findings *f)
     }
     for (unsigned i = 0; i < o->shards_n; i++) {
         full_table(&o->shards[i], f);
-        held(&o->shards[i], f);
     }
     feeds_certificates(o, f);
     clocks(o, f);

@@ -33,7 +33,6 @@ const char *finding_name(enum finding_kind kind)
         "NODE_STATE",
         "DISK_LOW",
         "TABLE_FULL",
-        "HELD",
         "SLOW_DISK",
         "CROWDED",
         "LAG",
@@ -55,6 +54,8 @@ const char *finding_name(enum finding_kind kind)
         "MAIL_ONCE",
         "MAIL_UNKNOWN",
         "HOME_DOWN",
+        "HELD",
+        "DELETED",
     };
     return names[kind];
 }

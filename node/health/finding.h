@@ -43,7 +43,6 @@ enum finding_kind {
     FINDING_NODE_STATE,
     FINDING_DISK_LOW,
     FINDING_TABLE_FULL, /* somebody has all of its allowance of a shard's table */
-    FINDING_HELD,       /* so much mail was deleted that an administrator has to accept it */
     FINDING_SLOW_DISK,
     FINDING_CROWDED, /* a node ends connections because it has no room for them */
     FINDING_LAG,
@@ -65,6 +64,8 @@ enum finding_kind {
     FINDING_MAIL_ONCE,
     FINDING_MAIL_UNKNOWN,
     FINDING_HOME_DOWN,
+    FINDING_HELD,    /* mail was lost by accident, and the copies keep it */
+    FINDING_DELETED, /* a user has deleted much mail */
     FINDING_KINDS
 };
 

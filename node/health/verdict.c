@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "node/health/changes.h"
 #include "node/health/condition.h"
+#include "node/health/deleted.h"
 #include "node/health/failure.h"
 #include "node/health/feeds.h"
 #include "node/health/holders.h"
@@ -89,6 +90,7 @@ void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struc
     mail_sums_read(view, &sums);
     feeds_judge(view, &sums, &v->findings);
     homes_judge(o, view, &sums, &v->findings);
+    deleted_judge(o, &v->findings);
     findings_sort(&v->findings);
     headline(v);
     mail_judge(view, &sums, findings_have(&v->findings, FINDING_HELD), &v->mail);

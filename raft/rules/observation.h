@@ -106,6 +106,19 @@ struct observed_replica {
     bool lag_slope_known;
 };
 
+/* The deletions of a shard that an administrator should know of. */
+#define DELETED_NAMED     4u
+#define DELETED_NAME_SIZE 256u
+struct deleted_mail {
+    uint64_t held_mailboxes, held_messages;
+    char held_users[DELETED_NAMED][DELETED_NAME_SIZE]; /* the first ones by name */
+    unsigned held_users_n;
+    bool more_held_users;
+    uint64_t large_users; /* with a large deletion that is not held */
+    char largest_user[DELETED_NAME_SIZE];
+    uint64_t largest_messages, largest_since_ms; /* Unix time */
+};
+
 struct observed_shard {
     shard_id shard;
     char name[NAME_MAX_BYTES + 1];
@@ -129,8 +142,8 @@ struct observed_shard {
         uint64_t used, max, held;
         char holder[NAME_MAX_BYTES + 1];
     } full;
-    uint64_t held_mailboxes, held_messages; /* deletions that wait for an administrator */
-    int before;                             /* place of the leader before; -1 = none known */
+    struct deleted_mail deleted;
+    int before;         /* place of the leader before; -1 = none known */
     int lost;           /* place of the one whose loss began it; -1 = nobody's */
     uint64_t silent_ms; /* for how long that one had not been heard */
     enum handover why;  /* MOVE_HANDOVER; HANDOVER_NONE: not known */

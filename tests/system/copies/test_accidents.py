@@ -7,23 +7,21 @@ ANNA, LI = "anna@beijing.test", "li@shanghai.test"
 
 
 @pytest.mark.seconds(45)
-def test_a_mass_deletion_stays_at_home_until_it_is_released(sites, beijing, shanghai, cluster):
+def test_mail_that_no_client_has_deleted_stays_until_it_is_released(sites, beijing, shanghai,
+                                                                    cluster):
     sites.start(ANNA, format="maildir")
-    beijing.dovecot.deliver(ANNA, 200)
+    beijing.dovecot.deliver(ANNA, 40)
     sites.wait_until_equal(ANNA)
     eventually(cluster.says_all_mail_is_twice)
 
-    for file in sorted(beijing.dovecot.home(ANNA).glob("Maildir/*/*,S=*"))[:160]:
-        file.unlink()
+    beijing.loses_message_files(ANNA)
     beijing.dovecot.deliver(ANNA, 2)
-    eventually(lambda: {row["user"] for row in cluster.ask("held list")["held"]}, equals={ANNA})
-    eventually(lambda: shanghai.dovecot.number(ANNA, "uidnext"), equals=203)
-    # Dovecot may notice the files in two steps, and fewer than 50 at once are an ordinary day.
-    assert shanghai.dovecot.number(ANNA, "messages") > 150
+    eventually(cluster.held_users, equals={ANNA})
+    eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=42)
 
     eventually(lambda: cluster.apply_plan(f"held release {ANNA}"))
     sites.wait_until_equal(ANNA)
-    assert shanghai.dovecot.number(ANNA, "messages") == 42
+    assert shanghai.dovecot.number(ANNA, "messages") == 2
 
 
 @pytest.mark.seconds(30)

@@ -54,9 +54,7 @@ def change_attributes(sites):
 @pytest.mark.seconds(60, full=120)
 def test_stores_end_up_equal(sites, beijing, shanghai, cluster, lab, build, full, seed, run):
     sites.choose_stores(run, seed)
-    # No administrator looks at held deletions here.
-    sites.start(*USERS, dovecot=with_attributes, feed={"dovecot.mass_deletions": "delete"},
-                delay_ms=0)
+    sites.start(*USERS, dovecot=with_attributes, delay_ms=0)
     change_attributes(sites)
 
     clients = [start_clients(lab, build, site, 500 if full else 80) for site in sites]

@@ -89,9 +89,11 @@ def test_restore_brings_held_deletions_back(sites, beijing, cluster, ledger, ann
     start_with_mail_at_both_sites(sites, anna, full, inbox=130)
     old_mail = listing(beijing, ANNA, "mailbox guid")
 
-    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 10:120")
-    eventually(lambda: cluster.ask(f"home show {ANNA}")["messages_held"] > 0)
     [(guid,)] = set(beijing.dovecot.fetch(ANNA, "mailbox-guid", "mailbox Work/2026"))
+    beijing.feed.freeze()
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox * all")  # doveadm is no client
+    beijing.feed.thaw()
+    eventually(lambda: cluster.ask(f"home show {ANNA}")["messages_held"], equals=len(old_mail))
     beijing.dovecot.adm(f"mailbox delete -u {ANNA} Work/2026")
     # An earlier try can leave a work folder that has another GUID than its name says.
     beijing.dovecot.adm(f"mailbox create -u {ANNA} {repairs.WORK_FOLDER}{guid}")

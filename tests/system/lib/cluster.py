@@ -144,6 +144,9 @@ class Cluster:
         return (status["severity"] in ("ok", "blue")
                 and status["summary"].startswith("all recorded mail exists at two sites"))
 
+    def held_users(self):
+        return {row["user"] for row in self.ask("held list")["held"]}
+
     def copy_status(self, store):
         rows = [row for row in self.ask("copy status")["stores"] if row["store"] == store]
         assert rows, f"copy status has no row for {store}."

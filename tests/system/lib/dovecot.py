@@ -71,6 +71,11 @@ class Dovecot(Process):
         self._write_users()
         eventually(lambda: self.adm(f"user {user}"))  # Dovecot looks at the file once a second
 
+    def remove_user(self, user):
+        """Takes the user out of the user database. The mail stays on the disk."""
+        self.users.remove(user)
+        self._write_users()
+
     def set_userdb_fields(self, user, fields):
         """Gives one user settings of their own, such as "userdb_mail=...". It acts in a second."""
         self._userdb_fields[user] = fields

@@ -28,6 +28,14 @@ class Site:
         self._burnt = [process for process in everything if process.is_running()]
         self.cluster.lab.burn(self._burnt)
 
+    def loses_message_files(self, *users):
+        """Removes all messages of these Maildirs between two looks of the feed. Indexes stay."""
+        self.feed.freeze()
+        for user in users:
+            for file in self.dovecot.message_files(user):
+                file.unlink()
+        self.feed.thaw()
+
     def come_back(self):
         for process in reversed(self._burnt):
             process.start()

@@ -62,6 +62,10 @@ static void spans_and_times_are_short(void)
     CHECK_STR_EQ(span_format(UINT64_C(84) * 86400000, span), "84d");
     CHECK_STR_EQ(span_format(UINT64_MAX, span), "213503982334d");
     CHECK_STR_EQ(time_format(UINT64_C(1764000000000), time), "16:00:00Z");
+    char date[DATE_TEXT_SIZE];
+    CHECK_STR_EQ(date_format(UINT64_C(1764000000000), date), "2025-11-24T16:00:00Z");
+    CHECK_STR_EQ(date_format(UINT64_C(1835481599999), date), "2028-02-29T23:59:59Z");
+    CHECK_STR_EQ(date_format(UINT64_C(1835481600000), date), "2028-03-01T00:00:00Z");
 }
 
 CHECK_MAIN

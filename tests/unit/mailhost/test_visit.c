@@ -97,18 +97,90 @@ static void most_folders_at_once_are_held_and_one_is_not(void)
     end();
 }
 
-static void what_disappears_between_the_listing_and_the_session_is_judged_too(void)
+/* Anna has mail, and hints have worked since before the last sweep. */
+static struct box *begin_with_hints(void)
 {
     prepare();
     struct box *box = add("anna", "INBOX", 1);
     box->messages = 120;
     begin("anna\n");
     reported();
+    feed.world.hinted_ms = 1;
+    return box;
+}
+
+static void the_time_for_a_hint_passes(void)
+{
+    CHECK(user("anna")->suspect_ms != 0);
     CHECK_STR_EQ(held, "");
+    user("anna")->suspect_ms -= ACCIDENT_HINT_MS;
+    sweeps(2);
+}
+
+static void what_disappears_between_the_listing_and_the_session_is_judged_too(void)
+{
+    struct box *box = begin_with_hints();
     box->modseq++;
-    box->short_lived = 110;
+    box->short_lived = 120;
     sweeps(1);
+    the_time_for_a_hint_passes();
     CHECK_STR_EQ(held, "anna/1 ");
+    end();
+}
+
+static void an_inbox_that_a_client_has_emptied_is_not_held_although_the_hint_is_late(void)
+{
+    struct box *box = begin_with_hints();
+    box->modseq++;
+    box->messages = 0;
+    sweeps(1);
+    feed_take_hint(&feed, "anna", HINT_EVENT);
+    the_time_for_a_hint_passes();
+    CHECK_STR_EQ(held, "");
+    CHECK_EQ(user("anna")->mailboxes[0].messages, 0);
+    end();
+}
+
+static void a_delivery_does_not_explain_an_empty_inbox(void)
+{
+    struct box *box = begin_with_hints();
+    box->modseq++;
+    box->messages = 0;
+    feed_take_hint(&feed, "anna", HINT_MAIL);
+    sweeps(1);
+    the_time_for_a_hint_passes();
+    CHECK_STR_EQ(held, "anna/1 ");
+    end();
+}
+
+static void a_mailbox_that_has_grown_is_reported_first(void)
+{
+    prepare();
+    struct box *inbox = add("anna", "INBOX", 1), *work = add("anna", "Work", 2);
+    inbox->messages = 5;
+    begin("anna\n");
+    reported();
+    inbox->messages = 0;
+    work->messages = 5;
+    inbox->modseq++;
+    work->modseq++;
+    sweeps(1);
+    CHECK(strncmp(examined, "Work INBOX ", 11) == 0);
+    end();
+}
+
+static void a_user_database_that_has_lost_everybody_is_held(void)
+{
+    prepare();
+    add("anna", "INBOX", 1)->messages = 5;
+    begin("anna\n");
+    reported();
+    sweeps(1);
+    take_away("anna", "INBOX");
+    account("anna")->gone = true;
+    name_users("");
+    sweeps(3);
+    CHECK_STR_EQ(deleted, "anna/1! ");
     end();
 }
 
@@ -124,7 +196,7 @@ static void a_user_that_dovecot_no_longer_knows_has_lost_its_mail(void)
     account("bo")->gone = true;
     name_users("anna\n");
     sweeps(3);
-    CHECK_STR_EQ(deleted, "bo/2! ");
+    CHECK_STR_EQ(deleted, "bo/2 ");
     visited[0] = '\0';
     sweeps(2);
     CHECK_STR_EQ(visited, ""); /* nothing more to ask */
@@ -505,6 +577,10 @@ CHECK_MAIN
     RUN(a_mailbox_that_a_whole_listing_does_not_name_is_deleted);
     RUN(most_folders_at_once_are_held_and_one_is_not);
     RUN(what_disappears_between_the_listing_and_the_session_is_judged_too);
+    RUN(an_inbox_that_a_client_has_emptied_is_not_held_although_the_hint_is_late);
+    RUN(a_delivery_does_not_explain_an_empty_inbox);
+    RUN(a_mailbox_that_has_grown_is_reported_first);
+    RUN(a_user_database_that_has_lost_everybody_is_held);
     RUN(a_user_that_dovecot_no_longer_knows_has_lost_its_mail);
     RUN(a_user_who_was_deleted_while_the_feed_was_away_is_asked_for);
     RUN(a_mailbox_that_moves_under_its_visit_leaves_its_user_unreported);

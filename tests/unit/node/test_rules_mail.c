@@ -127,13 +127,37 @@ static void mail_without_a_partner_is_yellow_at_once(void)
     CHECK(strstr(w.verdict.mail.next, "copy pair") != NULL);
 }
 
-static void held_deletions_are_one_finding(void)
+static void held_deletions_of_all_shards_are_one_red_finding_with_names(void)
 {
     begin();
     mail_world_wait(&m, 0, 0, 0);
-    m.holdings[0][1].sole_messages = w.shards[SHARD_BJ].held_messages = 9;
-    w.shards[SHARD_BJ].held_mailboxes = 1;
-    begins_with(judge_all()->summary, "no mail waits for its copy, as of 2.00s ago. HELD: 9 mess");
+    m.holdings[0][1].sole_messages = 9;
+    w.shards[SHARD_BJ].deleted = (struct deleted_mail){
+        .held_mailboxes = 1, .held_messages = 9, .held_users = {"anna"}, .held_users_n = 1};
+    w.shards[SHARD_SH].deleted = (struct deleted_mail){
+        .held_mailboxes = 2, .held_messages = 3, .held_users = {"li"}, .held_users_n = 1};
+    begins_with(judge_all()->summary,
+                "HELD: 2 users have lost 12 messages in 3 mailboxes (anna li)");
+    CHECK_EQ(w.verdict.summary_severity, SEVERITY_RED);
+    CHECK_EQ(w.verdict.cluster_severity, SEVERITY_OK);
+    CHECK_STR_EQ(w.verdict.next, "clusterctl repair anna --plan");
+    w.shards[SHARD_SH].deleted.more_held_users = true;
+    begins_with(judge_all()->summary, "HELD: more than 2 users have lost 12 messages");
+    CHECK_EQ(found(FINDING_HELD)->named_n, 0); /* or each further user would send a page */
+}
+
+static void a_large_deletion_is_a_blue_note_with_its_undelete(void)
+{
+    begin();
+    mail_world_wait(&m, 0, 0, 0);
+    w.shards[SHARD_BJ].deleted =
+        (struct deleted_mail){.large_users = 2, .largest_user = "anna", .largest_messages = 300};
+    w.shards[SHARD_SH].deleted = (struct deleted_mail){
+        .large_users = 1, .largest_user = "li", .largest_messages = 900, .largest_since_ms = 61500};
+    CHECK_EQ(judge_all()->summary_severity, SEVERITY_BLUE);
+    begins_with(found(FINDING_DELETED)->text,
+                "900 messages of li were deleted, and much mail of 2 more users");
+    CHECK(strstr(found(FINDING_DELETED)->next, "undelete li --since 1970-01-01T00:01:01Z") != NULL);
 }
 
 static void a_home_is_down_when_nothing_else_explains_a_long_silence(void)
@@ -280,7 +304,8 @@ CHECK_MAIN
     RUN(mail_is_safe_only_where_it_is_known_to_exist_twice);
     RUN(the_oldest_message_and_the_age_of_the_record_decide);
     RUN(mail_without_a_partner_is_yellow_at_once);
-    RUN(held_deletions_are_one_finding);
+    RUN(held_deletions_of_all_shards_are_one_red_finding_with_names);
+    RUN(a_large_deletion_is_a_blue_note_with_its_undelete);
     RUN(a_home_is_down_when_nothing_else_explains_a_long_silence);
     RUN(users_who_have_lost_their_inbox_are_red_and_come_first);
     RUN(a_feed_is_named_when_it_is_silent_or_late_or_has_problems);

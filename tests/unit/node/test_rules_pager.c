@@ -46,10 +46,11 @@ static bool is(char letter)
     return strchr(wrong, letter) != NULL;
 }
 
-/*   d, D   the disk of sh2 is low: yellow, orange      h   deletions are held
+/*   d, D   the disk of sh2 is low: yellow, orange      h   a table of a shard is full
  *   b      a blue note                                 u   a shard has not counted its mail
  *   1-3    this user has lost the INBOX                +   so has a user who is not named
- *   7-9    this user has a yellow problem              s   the feed is silent */
+ *   7-9    this user has a yellow problem              s   the feed is silent
+ *   A, B   mail of this user is held                   M   so is that of more users */
 static void situation(unsigned self)
 {
     world(self);
@@ -58,7 +59,12 @@ static void situation(unsigned self)
     w.o.wall_ms += c.now_ms;
     w.nodes[SH2].disk_total_bytes = 100;
     w.nodes[SH2].disk_free_bytes = is('D') ? 1 : is('d') ? 5 : 50;
-    w.shards[SHARD_BJ].held_mailboxes = w.shards[SHARD_BJ].held_messages = is('h');
+    w.shards[SHARD_BJ].full.table = is('h') ? ALLOWANCE_STORES : ALLOWANCE_NONE;
+    w.shards[SHARD_BJ].full.max = 1000;
+    w.shards[SHARD_BJ].deleted = (struct deleted_mail){.held_mailboxes = is('A') + is('B'),
+                                                       .held_users = {"anna", "bo"},
+                                                       .held_users_n = is('A') + is('B'),
+                                                       .more_held_users = is('M')};
     w.nodes[SH2].stall_ms = 5000;
     w.nodes[SH2].stall_age_ms = is('b') ? 0 : AGE_UNKNOWN;
     m.shards[1].sites_known = !is('u');
@@ -155,7 +161,7 @@ static void each_new_finding_that_lasts_is_one_page(void)
         {{"d", 12, "bj1 yellow " DISK}, {"", 8, ""}, {"d", 60, ""}},
         {{"b", 60, ""}, {"", 60, ""}},
         /* Yellow hides neither another yellow, nor a finding that gets worse. */
-        {{"h", 12, "bj1 yellow HELD mail-beijing"},
+        {{"h", 12, "bj1 yellow TABLE_FULL mail-beijing"},
          {"hd", 12, "bj1 yellow " DISK},
          {"hD", 12, "bj1 orange " DISK},
          {"hd", 12, ""},
@@ -164,8 +170,13 @@ static void each_new_finding_that_lasts_is_one_page(void)
         {{"7", 12, "bj1 yellow MQ-FEED-USER mx1"}, {"789", 60, ""}, {"9", 60, ""}},
         {{"12", 60, LOST}, {"123", 60, LOST}, {"23", 60, ""}, {"21", 60, LOST}},
         {{"1+", 60, LOST}, {"1++", 60, LOST}, {"2+", 60, ""}},
+        {{"A", 60, "bj1 red HELD"},
+         {"AB", 60, "bj1 red HELD"},
+         {"A", 60, ""},
+         {"", 12, "bj1 ok HELD"}},
+        {{"ABM", 600, "bj1 red HELD"}},
         /* A finding that cannot be seen has not ended. */
-        {{"h", 12, "bj1 yellow HELD mail-beijing"}, {"u", 60, ""}, {"h", 60, ""}},
+        {{"h", 12, "bj1 yellow TABLE_FULL mail-beijing"}, {"u", 60, ""}, {"h", 60, ""}},
         {{"1", 12, LOST},
          {"1s", 60, "bj1 yellow FEED_SILENT mx1"},
          {"1", 60, "bj1 ok FEED_SILENT mx1"},
@@ -196,7 +207,7 @@ static void another_node_neither_repeats_nor_loses_a_page(void)
     CHECK_STR_EQ(lasts("d", 12), "bj1 yellow " DISK);
     CHECK_STR_EQ(lasts("dh", 10), "");
     c.dead[BJ1] = true;
-    CHECK_STR_EQ(lasts("dh", 6), "bj2 yellow HELD mail-beijing");
+    CHECK_STR_EQ(lasts("dh", 6), "bj2 yellow TABLE_FULL mail-beijing");
     restart(BJ1);
     CHECK_STR_EQ(lasts("dh", 60), "");
     CHECK_STR_EQ(lasts("h", 60), "bj1 ok " DISK);

@@ -1,4 +1,4 @@
-/* Deletions on a large scale: the record keeps what the store lacks, says so, and lets it go when
+/* Deletions by accident: the record keeps what the store lacks, says so, and lets it go when
  * an administrator accepts it. */
 #include "proto/states.h"
 #include "storage/apply.h"
