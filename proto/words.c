@@ -280,7 +280,7 @@ static const struct problem_row {
     {PROBLEM_DAMAGED, CAUSE_UNREAD,
      "%u {message is damaged:|messages are damaged. One is} UID %u in mailbox %n. Dovecot cannot "
      "read it: %n",
-     "if the other site has such mail, clusterctl repair USER --plan replaces it. Otherwise mend "
+     "if the other site has such mail, clusterctl repair USER --plan replaces it. Otherwise fix "
      "or "
      "remove its file. All other mail is still copied"},
     {PROBLEM_DAMAGED, CAUSE_PARTNER,

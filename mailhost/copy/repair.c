@@ -89,7 +89,7 @@ static bool undeletes(const struct repair_progress *p)
     return p->undelete.since_ms != 0;
 }
 
-/* The step FOLDERS also finishes a restored INBOX, and raises a UIDNEXT that is below the copy's. */
+/* The step FOLDERS also finishes a restored INBOX, and raises a UIDNEXT below the copy's. */
 static bool has_work(const struct repair_scan *s, const struct repair_progress *p,
                      const Mq__Mailbox *m, const Mq__StoreCursor *home, const Mq__StoreCursor *copy)
 {

@@ -284,7 +284,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
         case DSYNC_REPLACE:
             return kept_replace(s, o, text);
         case DSYNC_SWAP:
-            return work_folder_swap(s, o, text);
+            return work_folder_swap(s, o, text, kept_replace);
         case DSYNC_FLAGS:
             return replace_flags(s, &o->mailbox, text);
         case DSYNC_READ:

@@ -122,9 +122,11 @@ static void ask_why(struct doveadm_server *s, const char *guid, const char *uid,
     error = error != NULL ? error : strstr(said, "Panic: ");
     if (error != NULL) {
         error[strcspn(error, "\n")] = '\0';
-        const char *cause = strstr(error, ") failed: "); /* behind a long path */
-        text_format(out, READER_WHY_SIZE, "%s",
-                    cause != NULL ? cause + strlen(") failed: ") : error + strlen("Error: "));
+        error += strlen("Error: ");
+        for (char *at; (at = strstr(error, ") failed: ")) != NULL;) { /* behind long paths */
+            error = at + strlen(") failed: ");
+        }
+        text_format(out, READER_WHY_SIZE, "%s", error);
     }
 }
 

@@ -10,7 +10,6 @@
 
 #include "base/text.h"
 #include "mailhost/base/uid_set.h"
-#include "mailhost/helper/kept.h"
 #include "mailhost/helper/maildir.h"
 
 #define RUN(s, ...)   doveadm_server_run(s, WORDS(__VA_ARGS__))
@@ -250,7 +249,9 @@ bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o)
 
 /* The folder gets its GUID even if it did not exist. Dovecot remembers deleted GUIDs, and dsync
  * never makes such a folder again. */
-bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
+                      bool (*give_up)(struct doveadm_server *s, const struct dsync_order *o,
+                                      const char *uids))
 {
     const struct dsync_mailbox *m = &o->mailbox;
     struct folder_name name, staged = staged_name(s, o, WORK_REFILL);
@@ -265,7 +266,7 @@ bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, con
     if (exists && count_of(s, "messages", name.text) > m->messages) {
         return doveadm_server_fail(s, DSYNC_FAILED, "%s gets mail at the copy", name.text);
     }
-    if (exists && !kept_replace(s, o, uids)) {
+    if (exists && !give_up(s, o, uids)) {
         return false;
     }
     /* Dovecot forgets the index of a Maildir only when its UIDVALIDITY changes. */

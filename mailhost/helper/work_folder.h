@@ -35,9 +35,11 @@ bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, con
 bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
 /* At the copy: makes WORK_REFILL with the GUID `staged`. One that has this GUID stays as it is. */
 bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o);
-/* At the copy: WORK_REFILL takes the place of the mailbox, whose messages go to the kept mail. The
- * mailbox must have no other messages than these. */
-bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
+/* At the copy: WORK_REFILL takes the place of the mailbox, which give_up() empties. The mailbox must have
+ * no other messages than these. */
+bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
+                      bool (*give_up)(struct doveadm_server *s, const struct dsync_order *o,
+                                      const char *uids));
 /* At home: gets a lost mailbox back with its UIDs. pull() fetches the mailbox with this GUID from
  * the copy. It fills a work folder, where no delivery can take a UID. The mail that has come
  * meanwhile is added, and then the folder gets its name. An INBOX ends with DSYNC_MORE once. */

@@ -334,7 +334,7 @@ static void take_rows(struct readback_lane *l, const Mq__QueryResult *page, stru
 }
 
 /* One order takes the wrong messages that need the same flags. Returns whether it has begun. */
-static bool mend_flags(struct readback_lane *l, const Mq__QueryResult *page)
+static bool correct_flags(struct readback_lane *l, const Mq__QueryResult *page)
 {
     struct readback *r = l->owner;
     struct dsync_mailbox order = {.guid = l->mailbox};
@@ -360,7 +360,7 @@ static bool mend_flags(struct readback_lane *l, const Mq__QueryResult *page)
         dsync_start(&l->dovecot, DSYNC_FLAGS, l->user->name, &order, uids.text) != OK) {
         return false;
     }
-    log_info("event=readback.flags_mended user=%s uids=%.200s", l->user->name, uids.text);
+    log_info("event=readback.flags_corrected user=%s uids=%.200s", l->user->name, uids.text);
     l->next_uid = l->first_uid;
     return true;
 }
@@ -375,7 +375,7 @@ static void on_listed(struct call *c)
     }
     l->scrub_ms = l->first_uid == 1 ? c->rows->applied_ms : l->scrub_ms;
     if (is_paced(l) && uuid_equal(&l->owner->wrong_in, &l->mailbox) && !l->user->leads &&
-        mend_flags(l, c->rows)) {
+        correct_flags(l, c->rows)) {
         return;
     }
     take_rows(l, c->rows, &uids);

@@ -7,7 +7,7 @@
  * A mailbox has three passes, in the order of their urgency:
  *
  *   UNREAD   the messages that are new in this store. Each report says where they begin
- *   DAMAGED  the damaged ones, again and again, each time later. So a mended file counts again
+ *   DAMAGED  the damaged ones, again and again, each time later. So a corrected file counts again
  *   SCRUB    all messages, and their flags. All users have their turn, at a pace that reads the
  *            store in half of [copy] scrub_interval. A mailbox is due after the other half
  *

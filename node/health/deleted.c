@@ -63,7 +63,9 @@ static void held(const struct observation *o, struct findings *f)
     }
     sentence_add(&s, ". This looks like an accident, so no copy deletes this mail");
     finding_next(at, &s);
-    sentence_add(&s, "clusterctl repair %s --plan",
+    sentence_add(&s,
+                 "clusterctl repair %s --plan. If the mail is to stay gone, or no copy has it: "
+                 "clusterctl held list",
                  h.users_n > 0 ? text_word(h.users[0], "USER") : "USER");
 }
 

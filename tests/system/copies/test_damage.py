@@ -106,7 +106,7 @@ def test_one_bad_message_stops_nothing_else(sites, beijing, shanghai, cluster, l
     eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
     assert not cluster.says_all_mail_is_twice()
 
-    # A repair of the mended file leaves the copy complete at each moment.
+    # A repair of the corrected file leaves the copy complete at each moment.
     bad.chmod(0o600)
     eventually(lambda: damage(cluster), equals="")
     cluster.change(f"repair {ANNA}", confirm=ANNA)

@@ -43,7 +43,7 @@ def save(site, user, folder, size=10):
 
 
 def public_mail(site):
-    return site.dovecot.fetch(ANNA, "mailbox uid guid", "mailbox Public/*")
+    return site.dovecot.fetch(ANNA, "mailbox guid", "mailbox Public/*")
 
 
 def start_with_namespaces(sites, **more):
@@ -116,9 +116,9 @@ def test_all_namespaces_are_copied_and_public_folders_restored(sites, beijing, s
 
     # A feed may write an index there at any moment, so the folder goes in one step.
     (beijing.dovecot.dir / "public/.News").rename(beijing.dovecot.dir / "lost")
-    cluster.change(f"repair {BOSS}", confirm=BOSS)
-    eventually(lambda: cluster.ask(f"home show {BOSS}")["repair"], equals=None)
-    assert public_mail(beijing) == public_mail(shanghai) == news
+    eventually(lambda: public_mail(shanghai), equals=[])
+    cluster.change(f"undelete {BOSS} --since 1h", confirm=BOSS)
+    eventually(lambda: [public_mail(site) for site in sites], equals=[news, news])
 
 
 def test_copy_off_stops_the_copying_and_copy_pair_goes_on(sites, beijing, cluster):

@@ -665,9 +665,9 @@ static void stranded_mail_is_collected_pulled_and_moved_by_fixed_commands(void)
     hears(fd, "\tanna\tsync\t-1\t-T\t60\t-R\t-m\tmailquorum-work-rejoin\t-s\t\ttcp:");
     close(fd);
     until_ended(DSYNC_FAILED, NULL);
-    CHECK_OK(dsync_start(&dsync, DSYNC_PULL, "anna", &inbox, NULL));
+    CHECK_OK(dsync_start(&dsync, DSYNC_PUSH, "anna", &inbox, NULL));
     fd = connected();
-    hears(fd, "\tanna\tsync\t-1\t-T\t60\t-R\t-g\t11111111111111111111111111111111\t-s\t\ttcp:");
+    hears(fd, "\tanna\tsync\t-1\t-T\t60\t-f\t-g\t11111111111111111111111111111111\t-s\t\ttcp:");
     close(fd);
     until_ended(DSYNC_FAILED, NULL);
     CHECK_OK(dsync_start(&dsync, DSYNC_LEND, "anna", &inbox, "1\tall"));

@@ -13,7 +13,7 @@ struct situation {
     const char *what;
     bool no_home, no_copy, in_progress, copy_leads;
     bool named; /* a run has named the folder as deleted */
-    uint32_t uidvalidity;
+    uint32_t uidvalidity, unreadable;
     uint64_t messages, held, deleted, sole, missing_ms, deleted_ms;
     enum prune_work work;
     bool waits;
@@ -41,7 +41,9 @@ static void judge(const struct situation *x)
     copy.missing_ms = x->missing_ms;
     m.stores = stores;
     m.n_stores = 2;
-    m.messages = x->messages;
+    copy.messages = x->messages;
+    home.damaged = x->unreadable;
+    m.messages = x->messages + (x->missing_ms != 0);
     m.held_messages = x->held;
     m.deleted_ms = x->deleted_ms;
     if (prune_judge(&p, &seen, &m) != x->work || p.waits != x->waits) {
@@ -53,6 +55,7 @@ static void a_mailbox_is_judged_by_the_record(void)
 {
     static const struct situation table[] = {
         {"equal", .messages = 5},
+        {"the home cannot read what the copy lacks", .missing_ms = 1, .unreadable = 1},
         {"expunged at home", .deleted = 1, .work = PRUNE_MESSAGES},
         {"perhaps never reported", .sole = 1, .work = PRUNE_MESSAGES},
         {"the home does not lead yet", .deleted = 1, .copy_leads = true},

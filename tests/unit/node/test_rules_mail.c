@@ -140,7 +140,7 @@ static void held_deletions_of_all_shards_are_one_red_finding_with_names(void)
                 "HELD: 2 users have lost 12 messages in 3 mailboxes (anna li)");
     CHECK_EQ(w.verdict.summary_severity, SEVERITY_RED);
     CHECK_EQ(w.verdict.cluster_severity, SEVERITY_OK);
-    CHECK_STR_EQ(w.verdict.next, "clusterctl repair anna --plan");
+    CHECK(strstr(w.verdict.next, "clusterctl repair anna --plan") == w.verdict.next);
     w.shards[SHARD_SH].deleted.more_held_users = true;
     begins_with(judge_all()->summary, "HELD: more than 2 users have lost 12 messages");
     CHECK_EQ(found(FINDING_HELD)->named_n, 0); /* or each further user would send a page */
