@@ -52,10 +52,8 @@ static enum status check_home(struct erase *x, struct feed_config *c, struct err
 static bool list_namespace(struct erase *x, const char *prefix)
 {
     struct doveadm_server *s = &x->server;
-    char pattern[SETTING_ITEM_MAX + 1];
     const char *name, *messages;
-    snprintf(pattern, sizeof(pattern), "%s*", strncmp(prefix, "INBOX", 5) == 0 ? "INBOX" : prefix);
-    bool answered = RUN(s, "mailbox status", "--", "messages", pattern);
+    bool answered = doveadm_server_list(s, "messages", prefix);
     while ((name = doveadm_server_value(s)) != NULL &&
            (messages = doveadm_server_value(s)) != NULL) {
         answered = true; /* a file that is listed as a folder makes the command fail */

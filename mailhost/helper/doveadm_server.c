@@ -403,3 +403,13 @@ const char *doveadm_value(char *answer, size_t size, size_t *at)
     *at = (size_t)(end - answer) + 1;
     return value;
 }
+
+/* A single star stays within its namespace, which the INBOX is not part of if the prefix is
+ * `INBOX/`. With two patterns Dovecot compares each folder of the user. */
+bool doveadm_server_list(struct doveadm_server *s, const char *fields, const char *prefix)
+{
+    char pattern[SETTING_ITEM_MAX + 1];
+    const char *inbox = strncmp(prefix, "INBOX", strlen("INBOX")) == 0 ? "INBOX" : NULL;
+    snprintf(pattern, sizeof(pattern), "%s*", prefix);
+    return doveadm_server_run(s, WORDS("mailbox status", "--", fields, pattern, inbox));
+}

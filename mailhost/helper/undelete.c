@@ -61,10 +61,8 @@ static bool is_kept(const struct folder *f)
 /* A file that is listed as a folder makes the command fail, but it still prints all others. */
 static bool list_folders(struct doveadm_server *s, const char *prefix, struct lists *l)
 {
-    char pattern[SETTING_ITEM_MAX + 1];
     const char *name, *messages, *guid;
-    snprintf(pattern, sizeof(pattern), "%s*", prefix);
-    bool answered = RUN(s, "mailbox status", "--", "messages guid", pattern);
+    bool answered = doveadm_server_list(s, "messages guid", prefix);
     if (!answered && strcmp(prefix, KEPT_PREFIX) == 0) {
         return false;
     }
@@ -277,8 +275,7 @@ static bool find_lacking(struct doveadm_server *s, const struct dsync_order *o,
     bool moved = o->undelete.moved && strcmp(folder->name, UNDELETE_UNKNOWN_NAME) != 0;
     struct setting_list more; /* not all namespaces: a virtual folder would show the lent mail */
     feed_config_namespaces(s->config, s->user, &more);
-    if (!list_folders(s, strncmp(o->names.prefix, "INBOX", 5) == 0 ? "INBOX" : o->names.prefix,
-                      known)) {
+    if (!list_folders(s, o->names.prefix, known)) {
         return false;
     }
     for (unsigned i = 0; i < more.n; i++) {
