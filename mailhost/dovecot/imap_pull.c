@@ -13,6 +13,7 @@
 
 #define FETCH_ITEMS    "UID FLAGS MODSEQ INTERNALDATE RFC822.SIZE X-GUID"
 #define SIZELESS_ITEMS "UID FLAGS MODSEQ INTERNALDATE X-GUID"
+#define INDEX_ITEMS    "UID FLAGS MODSEQ"
 #define OUTPUT_MAX     (16u * 1024u)
 
 enum status imap_pull_init(struct imap_pull *p)
@@ -160,6 +161,7 @@ static void send_fetch_sizeless(struct imap_pull *p)
 {
     uint32_t first = p->sizeless_first >= p->position ? p->sizeless_first : 0;
     bool more = first != 0 && p->uidnext > first && p->cursor.sizeless < p->uidnext - first;
+    const char *items = p->cursor.index_only ? INDEX_ITEMS : SIZELESS_ITEMS;
     char last[12] = "*";
     p->sizeless_first = first;
     p->sizeless_last = more ? first + p->cursor.sizeless - 1 : UINT32_MAX;
@@ -170,10 +172,10 @@ static void send_fetch_sizeless(struct imap_pull *p)
     p->sequence = 0;
     p->ranges_n = 0;
     if (p->plan.from_modseq == 0) {
-        command(p, "UID FETCH %u:%s (" SIZELESS_ITEMS ")", p->position, last);
+        command(p, "UID FETCH %u:%s (%s)", p->position, last, items);
     } else {
-        command(p, "UID FETCH %u:%s (" SIZELESS_ITEMS ") (CHANGEDSINCE %llu VANISHED)", p->position,
-                last, (unsigned long long)p->plan.from_modseq);
+        command(p, "UID FETCH %u:%s (%s) (CHANGEDSINCE %llu VANISHED)", p->position, last, items,
+                (unsigned long long)p->plan.from_modseq);
     }
 }
 
@@ -380,8 +382,9 @@ enum status imap_pull_add(struct imap_pull *p, struct imap_fetch *f)
 static enum pull_event take_fetch_line(struct imap_pull *p, struct imap_response *r)
 {
     struct imap_fetch *f = &r->fetch;
-    unsigned has = f->has | (p->state == PULL_FETCH_SIZELESS ? IMAP_HAS_SIZE : 0u);
-    if (has != IMAP_HAS_ALL) {
+    unsigned left_out = IMAP_HAS_SIZE | (p->cursor.index_only ? IMAP_HAS_DATE | IMAP_HAS_GUID : 0u);
+    unsigned has = f->has | (p->state == PULL_FETCH_SIZELESS ? left_out : 0u);
+    if (has != IMAP_HAS_ALL || (p->state == PULL_FETCH_SIZELESS && f->uid > p->sizeless_last)) {
         return PULL_MORE; /* news about flags: its MODSEQ is above `to`, the next pull reads it */
     }
     bool first = p->sequence == 0 && p->position > 1;
@@ -610,7 +613,8 @@ static enum pull_event session_ended(struct imap_pull *p, struct bytes text)
 {
     static const char failed[] = "FETCH failed";
     uint32_t n = p->page.messages_n;
-    p->fetch_failed = (p->state == PULL_FETCH || p->state == PULL_FETCH_NEW) &&
+    p->sizeless_failed = p->state == PULL_FETCH_SIZELESS;
+    p->fetch_failed = fetching(p) && !(p->sizeless_failed && p->cursor.index_only) &&
                       text.size >= sizeof(failed) - 1 &&
                       memcmp(text.data, failed, sizeof(failed) - 1) == 0;
     enum pull_event e = fail(p, STATUS_CLOSED, "the server ended the session", text);

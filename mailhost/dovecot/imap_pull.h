@@ -51,6 +51,7 @@ struct pull_cursor {
     bool resync; /* the cluster asked for a full comparison, or counts otherwise */
     /* From the first message on, so many UIDs are read without their sizes; 0: none. */
     uint32_t sizeless;
+    bool index_only; /* also without their dates and GUIDs, which dbox keeps in the file */
 };
 
 struct pull_plan {
@@ -141,6 +142,7 @@ struct imap_pull {
     uint32_t sequence; /* of the last whole FETCH line */
     uint32_t sizeless_first, sizeless_last; /* UIDs that were read without their sizes; 0: none */
     bool fetch_failed;                      /* the session ended at a message */
+    bool sizeless_failed;                   /* although its size was not asked for */
     struct pull_range *ranges;
     uint32_t ranges_n, ranges_capacity;
     struct pull_page page;

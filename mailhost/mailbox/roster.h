@@ -83,6 +83,7 @@ struct feed_user {
     /* The mailbox with messages whose size Dovecot cannot read, and pull_cursor.sizeless for it. */
     struct uuid sizeless_at;
     uint32_t sizeless;
+    bool index_only;
     bool sizeless_due; /* for its next session */
     /* The record has messages without their sizes: when all mail is read again. 0: it has none. */
     uint64_t unread_ms;

@@ -270,7 +270,8 @@ static void message_failed(struct visit *v)
     const struct visit_box *b = &v->boxes[v->box_at];
     bool first = !uuid_equal(&u->sizeless_at, &b->guid);
     bool next = v->pull.page.messages_n == 0 && u->sizeless > 0 && u->sizeless <= SIZELESS_MAX / 2;
-    u->sizeless = first ? 0 : next ? u->sizeless * 2 : 1;
+    u->sizeless = first ? 0 : next && !v->pull.sizeless_failed ? u->sizeless * 2 : 1;
+    u->index_only = !first && (v->pull.sizeless_failed || (next && u->index_only));
     u->sizeless_at = b->guid;
     u->sizeless_due = u->again = v->left_over = true;
     visit_over(v, VISIT_OK, "a message cannot be read");
@@ -332,6 +333,7 @@ static void next_box(struct visit *v)
         if (v->user->sizeless_due && uuid_equal(&v->user->sizeless_at, &b->guid)) {
             v->user->sizeless_due = false;
             cursor.sizeless = v->user->sizeless;
+            cursor.index_only = v->user->index_only;
         }
         enum status s = imap_pull_mailbox(&v->pull, b->name, b->uidvalidity, &cursor);
         if (s == OK) {
