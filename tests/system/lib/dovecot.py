@@ -68,8 +68,9 @@ class Dovecot(Process):
 
     def add_user(self, user):
         self.users.append(user)
-        self._write_users()
+        self._write_passwd()
         eventually(lambda: self.adm(f"user {user}"))  # Dovecot looks at the file once a second
+        self._write_users()
 
     def remove_user(self, user):
         """Takes the user out of the user database. The mail stays on the disk."""
@@ -83,6 +84,9 @@ class Dovecot(Process):
 
     def _write_users(self):
         self.users_file.write_text("".join(f"{user}\n" for user in self.users))
+        self._write_passwd()
+
+    def _write_passwd(self):
         new = self.dir / "passwd.new"
         new.write_text("".join(f"{user}:{{PLAIN}}{PASSWORD}:{OWNER.pw_uid}:{OWNER.pw_gid}::"
                                f"{self.home(user)}::{self._userdb_fields.get(user, '')}\n"
