@@ -203,6 +203,15 @@ static void on_copied(struct gate *g, const char *user, enum gate_change change)
     }
 }
 
+static void on_refilled(struct gate *g, const char *user, const struct uuid *mailbox)
+{
+    struct feed *f = g->arg;
+    struct feed_user *u = roster_find(&f->roster, user);
+    if (u != NULL) {
+        readback_mailbox(&f->readback, u, mailbox);
+    }
+}
+
 /* An unfinished first sweep knows nothing. Later changes may be unreported for a moment. */
 static bool is_reported(struct gate *g, const char *user)
 {
@@ -438,6 +447,7 @@ void feed_copy_start(struct feed *f)
     f->copier.uplink = f->gate.uplink = &f->uplink;
     f->gate.admit = admit;
     f->gate.copied = on_copied;
+    f->gate.refilled = on_refilled;
     f->gate.reported = is_reported;
     f->copier.arg = f->gate.arg = f->readback.arg = f;
     f->takeover = (struct takeover){.loop = f->loop,

@@ -209,6 +209,9 @@ void apply_readback_answer(struct apply *a, const struct cursor_row *c);
 /* apply_message.c: one message of one generation, and the counters. The caller must mark the
  * mailbox row as changed. */
 
+/* Is the message damaged in the store of `slot`, and sound in another one? */
+bool apply_message_sound_elsewhere(struct apply *a, const struct generation *g, uint32_t uid,
+                                   uint8_t slot);
 /* A store that leads (own: its mark, 0: it has none yet) reports this message. True when the store
  * itself had another message under this UID, or when that one is held. A UID is never reused. */
 bool apply_message_conflicts(struct apply *a, const struct generation *g, uint16_t own,

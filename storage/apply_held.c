@@ -1,7 +1,7 @@
 /* Held deletions: what a store has lost by accident stays in the record until an administrator
  * accepts it. The feed says so in its report if no client can have done it
  * (mailhost/mailbox/accident.h). The record itself holds a store that loses too much
- * (apply_deleted.c).
+ * (apply_deleted.c), and the last sound text of a message that was damaged at home.
  *
  *   report    `hold`: the marks of the store go, so that no report counts the store as having the
  *             messages. A message that would be expunged stays, and is `held`. A mailbox that no

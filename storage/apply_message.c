@@ -313,6 +313,15 @@ bool apply_message_read(struct apply *a, struct mailbox_row *m, uint8_t slot, ui
     return true;
 }
 
+bool apply_message_sound_elsewhere(struct apply *a, const struct generation *g, uint32_t uid,
+                                   uint8_t slot)
+{
+    struct key k = key_u32_u32(g->number, uid);
+    struct message_row row;
+    return get_message(a, &k, &row) && (row.proof.damaged & (1u << slot)) != 0 &&
+           (row.slots & ~row.proof.damaged) != 0;
+}
+
 /* ---- gone ---- */
 
 static void put_tombstone(struct apply *a, struct mailbox_row *m, struct generation *g,

@@ -498,12 +498,16 @@ static void change_rows(struct apply *a, struct page *p)
     if (counts) {
         hold = apply_deleted_count(a, p->c->user, p->store, p->lost, hold);
     }
-    if (hold && p->removal_count > 0) {
-        apply_held_begin(a, p->m, p->store);
-    }
     for (uint32_t i = 0; i < p->removal_count; i++) {
+        /* Dovecot moves a damaged message without reading it. The sound one must outlive that. */
+        bool holds =
+            hold || (counts && !p->repairs && p->cursor->damaged > 0 &&
+                     apply_message_sound_elsewhere(a, p->g, p->removals[i], p->cursor->slot));
+        if (holds) {
+            apply_held_begin(a, p->m, p->store);
+        }
         apply_message_unmark(a, p->m, p->g, p->removals[i], p->cursor->slot,
-                             p->leads && !p->new_home, hold);
+                             p->leads && !p->new_home, holds);
         if (p->repairs && !p->leads) { /* the home has this held message again, with a new UID */
             apply_message_release(a, p->m, p->removals[i]);
         }

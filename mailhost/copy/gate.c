@@ -51,6 +51,7 @@ struct gate_session {
     struct prune_bounds bounds;    /* of what the home wants deleted after the run */
     struct buffer unreadable;      /* for the filter */
     bool lacks_folders;            /* says the home */
+    bool unreported;               /* the record still has held messages that this store gave up */
     struct prune prune;
     struct uuid probe;
     struct repair_progress repair;
@@ -89,6 +90,7 @@ static void session_over(struct gate_session *s, enum mail_end end, const char *
     struct gate *g = s->gate;
     bool ran = s->state > GATE_OPENS || s->state == GATE_PRUNES || s->state == GATE_SWAPS;
     bool not_sent = s->state == GATE_LENDS && end == MAIL_END_FAILED;
+    bool swapped = s->state == GATE_SWAPS && s->relay.dsync.task == DSYNC_SWAP;
     s->state = GATE_READY;
     if (s->list != NULL) {
         child_kill(&s->list->child);
@@ -102,6 +104,9 @@ static void session_over(struct gate_session *s, enum mail_end end, const char *
         g->copied(g, s->user, GATE_NOT_SENT);
     } else if (ran && s->way <= MAIL_REFILL) {
         g->copied(g, s->user, s->repair.kind != REPAIR_NONE ? GATE_REPAIRED : GATE_COPIED);
+    }
+    if (swapped) {
+        g->refilled(g, s->user, &s->scan.mailbox.guid);
     }
     if (s->connected) {
         relay_end(&s->relay, end, why);
@@ -237,9 +242,9 @@ static void on_dsync_ended(struct dsync *d)
                         .home = s->home, .copy = s->gate->config->store, .bounds = s->bounds});
     } else {
         session_over(s,
-                     d->end != DSYNC_OK  ? MAIL_END_FAILED
-                     : s->filter.renamed ? MAIL_END_AGAIN
-                                         : MAIL_END_DONE,
+                     d->end != DSYNC_OK                   ? MAIL_END_FAILED
+                     : s->filter.renamed || s->unreported ? MAIL_END_AGAIN
+                                                          : MAIL_END_DONE,
                      d->why);
     }
 }
@@ -358,7 +363,9 @@ static void swap(struct gate_session *s, const struct stranded *x)
         snprintf(compared, sizeof(compared), "1:%u", x->highest_uid);
     }
     if (x->uids.n > 0) {
-        session_over(s, MAIL_END_FAILED, "the home did not send all messages of a mailbox");
+        session_over(s, MAIL_END_FAILED,
+                     "the home did not send all messages of a mailbox; if one is damaged in both "
+                     "stores, correct or delete it");
     } else {
         move_messages(s, DSYNC_SWAP, compared);
     }
@@ -378,6 +385,7 @@ static void on_stranded(struct stranded *x, enum status status)
     } else if (s->state == GATE_SWAPS) {
         swap(s, x);
     } else {
+        s->unreported |= s->repair.step == REPAIR_TIDY && x->compared < s->scan.copy_holds;
         switch (repair_judge(&s->scan, found, &s->repair)) {
             case REPAIR_NEXT:
                 ask_record(s);
@@ -491,6 +499,7 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
         s->repair = repair_decode(m->repair);
         s->lacks_folders = m->lacks_folders;
+        s->unreported = false;
         buffer_clear(&s->unreadable);
         (void)buffer_append(&s->unreadable, m->unreadable.data, m->unreadable.len);
         s->bounds =

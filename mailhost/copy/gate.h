@@ -51,6 +51,8 @@ struct gate {
     enum mail_end (*admit)(struct gate *g, const Mq__MailBegin *m, uint64_t since_ms);
     /* Something may have changed here. */
     void (*copied)(struct gate *g, const char *user, enum gate_change change);
+    /* The mailbox has new files under its old UIDs, which the record cannot see. */
+    void (*refilled)(struct gate *g, const char *user, const struct uuid *mailbox);
     /* Does the record know what this store had when its feed started? */
     bool (*reported)(struct gate *g, const char *user);
     /* The messages of this store that Dovecot cannot read, as deletion_filter_rules has them. */

@@ -127,7 +127,11 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
         memcpy(s->mailbox.staged.bytes, &staged, sizeof(s->mailbox.staged));
         s->reported_uidnext = home == NULL || home->in_progress ? 0 : home->uidnext;
         s->copy_uidnext = copy == NULL || copy->in_progress ? 0 : copy->uidnext;
-        s->discards = p->kind == REPAIR_SEED && copy != NULL && copy->diverged == 0;
+        s->copy_holds = copy == NULL || m->held_messages == 0
+                            ? 0
+                            : copy->messages + copy->deleted + copy->diverged;
+        s->discards = p->kind == REPAIR_SEED && copy != NULL && copy->diverged == 0 &&
+                      home != NULL && home->damaged == 0;
         s->unusable = copy == NULL || copy->uidvalidity != m->uidvalidity;
     }
 }

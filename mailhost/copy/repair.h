@@ -12,7 +12,8 @@
  *             (mailhost/helper/undelete.h).
  *   TIDY      The home may have lost mail meanwhile, so its feed reports the user first. The gate
  *             compares once more, and gives up what it has twice by now. The last run removes the
- *             work folders. Then the home's feed ends the order.
+ *             work folders. Then the home's feed ends the order. But a held message leaves the
+ *             record only if the copy reports its end before that, so the step may be repeated.
  *
  * No step takes a message from the copy before another one has replaced it, and the copy keeps it.
  *
@@ -54,6 +55,7 @@ struct repair_scan {
     struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */
     uint32_t reported_uidnext;    /* the record has all that the home has there below it */
     uint32_t copy_uidnext;        /* the same for the copy */
+    uint64_t copy_holds;          /* with held messages: how many messages the record has there */
     bool discards;                /* it is an image of the home, and has taken no mail of its own */
     bool unusable;                /* the copy must start this mailbox again in any case */
     bool stray_deleted;           /* the home has reported that `stray` is gone */

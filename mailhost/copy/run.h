@@ -15,12 +15,14 @@ struct run {
     struct uuid probe;
     const struct buffer *unreadable; /* the messages to leave out (deletion_filter_rules) */
     bool lacks_folders;              /* see MailBegin */
+    bool must_gain;                  /* it fails if it is in vain */
     struct prune_bounds prune;
     struct repair_progress repair;
     uint64_t started_ms;
     /* The answer: */
     bool began;                     /* the gate has agreed, so the copy may have changed */
     struct repair_progress reached; /* REPAIR_NONE: the gate did not take part in it */
+    bool in_vain;                   /* the home has needed none of the stranded messages */
     enum mail_way way;
     struct dsync_mailbox mailbox; /* of any other way than MAIL_TO_COPY */
     enum mail_end end;

@@ -5,7 +5,8 @@
 #include "base/backoff.h"
 #include "mailhost/dovecot/dsync_state.h"
 
-#define PRUNE_MS 300u /* from a loss to its check; a client often deletes more meanwhile */
+#define PRUNE_MS      300u /* from a loss to its check; a client often deletes more meanwhile */
+#define VAIN_RUNS_MAX 20u  /* in a row; the gate repeats itself while the record lags */
 
 static uint64_t least(uint64_t a, uint64_t b)
 {
@@ -170,6 +171,7 @@ struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint6
     *out_run = (struct run){.user = u->name,
                             .state = &u->dsync,
                             .unreadable = &u->unreadable,
+                            .must_gain = u->vain_runs >= VAIN_RUNS_MAX,
                             .lacks_folders = !u->has_folders,
                             .is_long = from >= COPY_LONG_FIRST,
                             .probes = !s->apart || u->storage == STORAGE_SAME ||
@@ -292,7 +294,10 @@ static struct schedule_step repaired(struct schedule *s, struct copy_user *u, co
     bool was_stuck = is_stuck(u);
     schedule_forget_state(s, u);
     u->repair_failures = 0;
-    if (same_order && r->repair.step == REPAIR_TIDY && r->way == MAIL_TO_COPY) {
+    bool last = same_order && r->repair.step == REPAIR_TIDY && r->way == MAIL_TO_COPY;
+    bool again = last && r->end == MAIL_END_AGAIN && !r->must_gain;
+    u->vain_runs = r->in_vain || again ? u->vain_runs + 1 : 0;
+    if (last && !again) {
         u->comparisons = u->prunes = 0;
         (void)copied(s, u, r, 0, now_ms);
         return (struct schedule_step){.confirm = true, .problem = PROBLEM_ENDS};
@@ -432,9 +437,9 @@ static void take_mailbox(struct copy_facts *f, const Mq__Mailbox *m, const Mq__Q
     f->surplus |= copy->deleted > 0 || m->deleted_ms != 0;
     f->strays |=
         copy->sole_messages > home_damaged || (home == NULL && strcmp(m->name, "INBOX") != 0);
-    f->diverged |=
-        copy->diverged > 0 || (copy->sole_messages > home_damaged &&
-                               is_old(home != NULL ? home->missing_ms : copy->reported_ms, page));
+    f->old_strays |= copy->sole_messages > home_damaged &&
+                     is_old(home != NULL ? home->missing_ms : copy->reported_ms, page);
+    f->diverged |= copy->diverged > 0;
 }
 
 void schedule_take_page(struct copy_facts *f, const Mq__QueryResult *page)
@@ -517,7 +522,7 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
                        u->verify_ms == 0 && now_ms >= u->ended_ms + SCHEDULE_SETTLE_MS;
     bool ordered = repair_adopt(&u->repair, &f->ordered);
     if (ordered) {
-        u->repair_failures = 0;
+        u->repair_failures = u->vain_runs = 0;
         u->repair_ms = 0;
     }
     if (ordered || unconfirmed) {
@@ -539,8 +544,11 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
                                                 : now_ms + SCHEDULE_SETTLE_MS);
     }
     if (u->failures < SCHEDULE_PROBLEM_FAILURES && !u->not_kept && !undeletes && !is_stuck(u)) {
-        bool diverged = f->diverged && !f->held && u->repair.kind == REPAIR_NONE;
-        step.problem = lacks || diverged ? PROBLEM_BEGINS : PROBLEM_ENDS;
+        /* POP3 may delete a message before the home reports it. On a busy host its prune is late. */
+        bool judged = !f->held && u->repair.kind == REPAIR_NONE, strays = judged && f->old_strays;
+        bool diverged =
+            (judged && f->diverged) || (strays && u->prunes >= SCHEDULE_PROBLEM_FAILURES);
+        step.problem = lacks || diverged ? PROBLEM_BEGINS : strays ? PROBLEM_STAYS : PROBLEM_ENDS;
         step.cause = diverged ? MAIL_END_DIVERGED : MAIL_END_DONE;
     }
     return step;

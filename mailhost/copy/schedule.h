@@ -102,6 +102,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     /* Repairs: */
     struct repair_progress repair;
     unsigned repair_failures; /* in a row */
+    unsigned vain_runs;       /* in a row, that the repair has had to repeat */
     uint64_t repair_ms;       /* after many of them, runs are normal ones until then */
     uint64_t undeleted_ms;    /* ordered_ms of the last undelete whose part in this store is done */
     uint64_t undelete_ms;     /* after a failure of that part: when it is tried again */
@@ -126,7 +127,8 @@ struct copy_facts {
     bool held;                      /* deletions wait for an administrator */
     bool lacks;                     /* the copy has lacked mail for SCHEDULE_SETTLE_MS */
     bool surplus;                   /* it has mail that the home has deleted */
-    bool strays, diverged;          /* it has mail that the home never had; for so long */
+    bool strays, old_strays;        /* it has mail that the home never reported; for so long */
+    bool diverged;                  /* it has other mail than the home under one UID */
     struct repair_progress ordered; /* by an administrator */
 };
 

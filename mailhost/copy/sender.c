@@ -32,6 +32,11 @@ static void over(struct sender *r, const char *failure)
 static void on_stranded(struct stranded *x, enum status status)
 {
     struct sender *r = x->arg;
+    r->run.in_vain = status == OK && x->uids.n + x->surplus.n == 0;
+    if (r->run.in_vain && r->run.must_gain) {
+        over(r, "the copy sends the same messages again and again, and the home takes none");
+        return;
+    }
     status = status != OK ? status
                           : dsync_start(&r->relay.dsync, DSYNC_KEEP, r->run.user, &r->run.mailbox,
                                         x->uids.text);

@@ -12,46 +12,63 @@ static void next_step(struct stranded *s, enum status status);
 /* Facts about a GUID. A UID is a fact, too: the home has or had the message under it. */
 #define FACT_AT_HOME (UINT64_C(1) << 32) /* it need not go there */
 #define FACT_COPIED  (UINT64_C(2) << 32) /* the copy needs no other message with this GUID */
+#define FACT_DELETED (UINT64_C(3) << 32)
+#define FACT_LACKS   (UINT64_C(4) << 32) /* the record has it, and the home has no sound one */
+#define FACT_DAMAGED (UINT64_C(5) << 32) /* plus a UID: under it only the copy is sound */
 
-static struct uuid hash_of(struct bytes guid, uint64_t fact)
+struct fact {
+    uint8_t hash[12]; /* of the GUID and the kind */
+    uint32_t uid;     /* of the message that shows it */
+};
+
+static struct uuid hash_of(struct bytes guid, uint64_t kind)
 {
     char text[MESSAGE_GUID_MAX + 1];
     struct uuid hash;
-    XXH128_hash_t h = XXH3_128bits_withSeed(text, message_guid(guid, text), fact);
+    XXH128_hash_t h = XXH3_128bits_withSeed(text, message_guid(guid, text), kind);
     memcpy(hash.bytes, &h, sizeof(hash.bytes));
     return hash;
 }
 
-static void know(struct stranded *s, struct bytes guid, uint64_t fact)
+static void know(struct stranded *s, struct bytes guid, uint64_t kind, uint32_t uid)
 {
-    struct uuid hash = hash_of(guid, fact);
-    s->failed = s->failed != OK ? s->failed : buffer_append(&s->known, &hash, sizeof(hash));
+    struct uuid hash = hash_of(guid, kind);
+    struct fact fact = {.uid = uid};
+    memcpy(fact.hash, hash.bytes, sizeof(fact.hash));
+    s->failed = s->failed != OK ? s->failed : buffer_append(&s->known, &fact, sizeof(fact));
 }
 
 static void take_row(struct stranded *s, const Mq__MessageRow *m)
 {
     struct bytes guid = {m->message->guid.data, m->message->guid.len};
     const char *here = s->config->store;
+    uint32_t uid = m->message->uid;
     bool at_home = uuid_zero(&s->q.source), home = user_record_has(m, s->q.home);
+    bool swaps = !uuid_zero(&s->q.staged);
     bool home_damaged = user_record_damaged(m, s->q.home) && !m->disputed;
     bool copy_damaged = !at_home && user_record_damaged(m, here) && !m->disputed;
     bool copy = user_record_has(m, here) && !copy_damaged;
     bool wanted = m->expunged && s->q.deleted_ms != 0 &&
                   (uint64_t)m->message->internal_date >= s->q.deleted_ms;
-    bool sound = home && !home_damaged && !m->expunged, deleted = home && m->expunged && !wanted;
-    s->gap |= sound && !copy && m->message->uid < s->q.copy_uidnext;
-    if (copy_damaged || deleted || (sound && uuid_zero(&s->q.staged))) {
-        know(s, guid, FACT_AT_HOME);
+    bool sound = home && !home_damaged && !m->expunged;
+    s->gap |= sound && !copy && uid < s->q.copy_uidnext;
+    if (!swaps && (copy_damaged || sound)) {
+        know(s, guid, FACT_AT_HOME, uid);
     }
-    if (deleted || (sound && copy)) {
-        know(s, guid, FACT_COPIED);
+    if (sound && copy) {
+        know(s, guid, FACT_COPIED, uid);
+    }
+    if (m->expunged ? home && !wanted : !sound) {
+        know(s, guid, m->expunged ? FACT_DELETED : FACT_LACKS, uid);
     }
     if (home) {
-        know(s, guid, m->message->uid);
+        know(s, guid, uid, uid);
+    }
+    if (home_damaged && copy && !at_home && !swaps) {
+        know(s, guid, FACT_DAMAGED + uid, uid);
     }
     if (at_home && home_damaged && s->damage_n < STRANDED_MAX) {
-        s->damage[s->damage_n++] =
-            (struct stranded_damage){hash_of(guid, 0), m->message->uid, false};
+        s->damage[s->damage_n++] = (struct stranded_damage){hash_of(guid, 0), uid, false};
     }
 }
 
@@ -72,21 +89,39 @@ static void on_record(struct user_record *r, enum status status)
 
 /* ---- what it lacks ---- */
 
-static int compare_hashes(const void *a, const void *b)
+static int compare_facts(const void *a, const void *b)
 {
-    return memcmp(a, b, sizeof(struct uuid));
+    const struct fact *x = a, *y = b;
+    int order = memcmp(x->hash, y->hash, sizeof(x->hash));
+    return order != 0 ? order : (x->uid < y->uid) - (x->uid > y->uid); /* the highest UID first */
 }
 
-static bool knows(const struct stranded *s, struct bytes guid, uint64_t fact)
+/* Returns the highest UID that shows this fact; 0: none does. */
+static uint32_t knows(const struct stranded *s, struct bytes guid, uint64_t kind)
 {
-    struct uuid hash = hash_of(guid, fact);
-    return s->known.size > 0 && bsearch(&hash, s->known.data, s->known.size / sizeof(hash),
-                                        sizeof(hash), compare_hashes) != NULL;
+    const struct fact *facts = (const struct fact *)s->known.data;
+    struct uuid hash = hash_of(guid, kind);
+    size_t n = s->known.size / sizeof(*facts), low = 0;
+    for (size_t high = n; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (memcmp(facts[middle].hash, hash.bytes, sizeof(facts->hash)) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < n && memcmp(facts[low].hash, hash.bytes, sizeof(facts->hash)) == 0 ? facts[low].uid
+                                                                                    : 0;
 }
 
+/* A message that was moved out and back again has two rows. The later one tells its fate. */
 static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
 {
-    bool known = knows(s, guid, FACT_AT_HOME);
+    bool at_copy = !uuid_zero(&s->q.source);
+    uint32_t deleted_uid = knows(s, guid, FACT_DELETED);
+    bool deleted = deleted_uid > knows(s, guid, FACT_LACKS);
+    bool known = (deleted || knows(s, guid, FACT_AT_HOME) || (at_copy && deleted_uid >= uid)) &&
+                 !knows(s, guid, FACT_DAMAGED + uid);
     struct uuid hash = hash_of(guid, 0);
     if (uid >= s->q.below_uid && !known) {
         s->unsure = true;
@@ -98,7 +133,7 @@ static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
     for (uint32_t i = 0; i < s->damage_n; i++) {
         s->damage[i].came |= goes && uuid_equal(&s->damage[i].hash, &hash);
     }
-    if (!uuid_zero(&s->q.source) && knows(s, guid, FACT_COPIED) && !knows(s, guid, uid)) {
+    if (at_copy && (deleted || knows(s, guid, FACT_COPIED)) && !knows(s, guid, uid)) {
         (void)uid_set_add(&s->surplus, uid);
     }
 }
@@ -115,7 +150,7 @@ static enum status on_message(struct message_list *l, uint32_t uid, struct bytes
     if (s->step == STRANDED_COPY) {
         look_for(s, uid, guid);
     } else if (!damaged) {
-        know(s, guid, FACT_AT_HOME);
+        know(s, guid, FACT_AT_HOME, uid);
     }
     return s->failed;
 }
@@ -169,8 +204,8 @@ static void next_step(struct stranded *s, enum status status)
     } else {
         s->step = STRANDED_COPY;
         if (s->known.size > 0) {
-            qsort(s->known.data, s->known.size / sizeof(struct uuid), sizeof(struct uuid),
-                  compare_hashes);
+            qsort(s->known.data, s->known.size / sizeof(struct fact), sizeof(struct fact),
+                  compare_facts);
         }
         list(s, at_home ? NULL : &s->q.source);
     }

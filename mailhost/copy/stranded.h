@@ -68,7 +68,7 @@ struct stranded {
     enum stranded_step step;
     enum status failed; /* while the record was read */
     struct stranded_question q;
-    struct buffer known;                         /* hashes of facts, sorted for the last step */
+    struct buffer known;                         /* facts, sorted for the last step */
     struct stranded_damage damage[STRANDED_MAX]; /* at home */
     uint32_t damage_n;
     struct user_record record;

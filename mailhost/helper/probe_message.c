@@ -13,8 +13,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "mailhost/base/mailbox_name.h"
 #include "mailhost/helper/kept.h"
+#include "mailhost/helper/work_folder.h"
 
 #define RUN(s, ...) doveadm_server_run(s, WORDS(__VA_ARGS__))
 #define MESSAGE                                      \
@@ -24,7 +26,7 @@
 
 struct note {
     char user[USER_NAME_MAX + 1];
-    char folder[STORE_PREFIX_SIZE + sizeof(WORK_MESSAGE)];
+    char folder[MAILBOX_NAME_MAX];
     char guid[256]; /* empty: the message is not saved yet */
 };
 
@@ -138,7 +140,7 @@ static bool tidy(struct doveadm_server *s, const struct note *n)
         RUN(s, "expunge", "mailbox", name, "guid", n->guid) && strstr(name, WORK_MESSAGE) != NULL) {
         (void)RUN(s, "mailbox delete", "-e", "--", name);
     }
-    snprintf(name, sizeof(name), "%s%%", n->folder); /* see work_folder_remove() */
+    text_format(name, sizeof(name), "%s%%", n->folder); /* see work_folder_remove() */
     if (!RUN(s, "mailbox list", "--", name)) {
         return s->end == DSYNC_NO_USER;
     }
@@ -168,7 +170,7 @@ enum store_probe probe_message_try(struct doveadm_server *s, const char *prefix)
     static struct note n, left; /* s->user borrows from them */
     char path[PATH_MAX], why[sizeof(s->why)];
     snprintf(n.user, sizeof(n.user), "%s", s->user);
-    snprintf(n.folder, sizeof(n.folder), "%s" WORK_MESSAGE, prefix);
+    text_format(n.folder, sizeof(n.folder), "%s%s", prefix, work_folder_own(s, WORK_MESSAGE).text);
     snprintf(path, sizeof(path), "%s/.probe", s->config->kept_directory);
     int file = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (file < 0) {

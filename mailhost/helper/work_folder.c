@@ -47,6 +47,15 @@ struct folder_name work_folder_name(const struct dsync_order *o, const char *fol
     return joined(o->names.prefix, folder);
 }
 
+struct folder_name work_folder_own(const struct doveadm_server *s, const char *folder)
+{
+    struct folder_name name = joined(joined(folder, "-").text, s->config->store);
+    for (char *at; (at = strchr(name.text, '.')) != NULL;) {
+        *at = '_'; /* a dot may be Dovecot's separator */
+    }
+    return name;
+}
+
 /* The folder that will replace o->mailbox. Dovecot renames only inside one namespace. */
 static struct folder_name staged_name(const struct doveadm_server *s, const struct dsync_order *o,
                                       const char *folder)
@@ -142,9 +151,10 @@ static bool create_with_guid(struct doveadm_server *s, const struct uuid *guid, 
 
 bool work_folder_probe(struct doveadm_server *s, const struct dsync_order *o)
 {
-    work_folder_remove(s, o, WORK_PROBE);
+    struct folder_name probe = work_folder_own(s, WORK_PROBE);
+    work_folder_remove(s, o, probe.text);
     return uuid_zero(&o->mailbox.guid) ||
-           create_with_guid(s, &o->mailbox.guid, work_folder_name(o, WORK_PROBE).text);
+           create_with_guid(s, &o->mailbox.guid, work_folder_name(o, probe.text).text);
 }
 
 bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, const char *name)
@@ -236,8 +246,14 @@ static bool replace(struct doveadm_server *s, const struct dsync_order *o, const
 bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o)
 {
     struct folder_name staged = staged_name(s, o, WORK_REFILL);
-    if (strcmp(status_of(s, "guid", staged.text).text, hex(&o->mailbox.staged).text) == 0) {
+    struct folder_name guid = status_of(s, "guid", staged.text);
+    if (strcmp(guid.text, hex(&o->mailbox.staged).text) == 0) {
         return true;
+    }
+    if (strcmp(guid.text, hex(&o->mailbox.guid).text) == 0 && /* a swap has failed half way */
+        count_of(s, "uidvalidity", staged.text) == o->mailbox.uidvalidity) {
+        return RUN(s, "mailbox update", "--mailbox-guid", hex(&o->mailbox.staged).text, "--",
+                   staged.text);
     }
     remove_named(s, staged);
     return count_of(s, "uidnext", staged.text) > 1

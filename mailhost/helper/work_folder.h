@@ -21,6 +21,8 @@ struct folder_name {
 
 /* The whole name of a work folder on this host. */
 struct folder_name work_folder_name(const struct dsync_order *o, const char *folder);
+/* A `folder` for this store alone. Two hosts with one storage may try their probes at one time. */
+struct folder_name work_folder_own(const struct doveadm_server *s, const char *folder);
 /* With its messages. It need not exist. */
 void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder);
 /* The name of the user's mailbox with this GUID; empty: there is none. */
@@ -35,8 +37,8 @@ bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, con
 bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
 /* At the copy: makes WORK_REFILL with the GUID `staged`. One that has this GUID stays as it is. */
 bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o);
-/* At the copy: WORK_REFILL takes the place of the mailbox, which give_up() empties. The mailbox must have
- * no other messages than these. */
+/* At the copy: WORK_REFILL takes the place of the mailbox, which give_up() empties. The mailbox
+ * must have no other messages than these. */
 bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
                       bool (*give_up)(struct doveadm_server *s, const struct dsync_order *o,
                                       const char *uids));

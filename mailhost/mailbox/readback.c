@@ -117,8 +117,18 @@ static bool want_scrub(struct feed_user *u, uint64_t before_ms)
 
 void readback_now(struct readback *r, struct feed_user *u, bool all)
 {
-    u->readback.hurries = want_scrub(u, all ? UINT64_MAX : 1);
+    u->readback.hurries = u->readback.hurries || want_scrub(u, all ? UINT64_MAX : 1);
     readback_wake(r, u);
+}
+
+void readback_mailbox(struct readback *r, struct feed_user *u, const struct uuid *mailbox)
+{
+    struct feed_mailbox *m = feed_user_find(u, mailbox);
+    if (m != NULL) {
+        want(&m->readback, PASS_SCRUB, 1);
+        u->readback.hurries = true;
+        readback_wake(r, u);
+    }
 }
 
 /* ---- the end of a batch ---- */

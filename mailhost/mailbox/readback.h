@@ -69,8 +69,11 @@ void readback_start(struct readback *r);
 void readback_wake(struct readback *r, struct feed_user *u);
 /* Damaged messages may have been replaced, so they are read again at once. */
 void readback_again(struct readback *r, struct feed_user *u);
-/* Scrubs the user at once. all: also the mailboxes that have been scrubbed before. */
+/* Scrubs the user at once, unless such a scrub is under way. all: also the mailboxes that have been
+ * scrubbed before. */
 void readback_now(struct readback *r, struct feed_user *u, bool all);
+/* Scrubs one mailbox at once, from its first message. */
+void readback_mailbox(struct readback *r, struct feed_user *u, const struct uuid *mailbox);
 /* To be called often. */
 void readback_tick(struct readback *r);
 /* The memory stays until the loop has run out. */

@@ -82,12 +82,10 @@ def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, s
     assert any(b".a dog" in file.read_bytes() for file in beijing.dovecot.kept_files(ANNA))
 
 
-@pytest.mark.parametrize("run", RUNS)
 @pytest.mark.seconds(60)
-def test_one_bad_message_stops_nothing_else(sites, beijing, shanghai, cluster, ledger, seed, run):
+def test_one_bad_message_stops_nothing_else(sites, beijing, shanghai, cluster, ledger):
     anna, bo = ledger.client(ANNA), ledger.client(BO)
-    sites.start(ANNA, BO, format=("sdbox", "maildir")[(seed + run) % 2], nodes=THREE_NODES,
-                paired=False)
+    sites.start(ANNA, BO, format="maildir", nodes=THREE_NODES, paired=False)
 
     # The store has old damage, which nobody has read yet.
     letters = anna.gets_mail_by_lmtp(at=beijing, count=10)
@@ -125,3 +123,46 @@ def test_one_bad_message_stops_nothing_else(sites, beijing, shanghai, cluster, l
     assert "is left out" in cluster.screen(f"repair {BO} --plan")
     follow_advice(cluster, BO, "beijing")
     assert_all_is_well(sites, ledger, BO)
+
+
+@pytest.mark.seconds(30)
+def test_an_unreadable_dbox_file_is_named(sites, beijing, cluster, ledger):
+    """Its GUID is in the file, and dsync copies no mailbox without all its GUIDs."""
+    sites.start(ANNA, format="sdbox", nodes=THREE_NODES, paired=False)
+    beijing.feed.stop()
+    ledger.client(ANNA).gets_mail_by_lmtp(at=beijing, count=6)
+    bad = file_of(beijing, ANNA, 4)
+    bad.chmod(0)
+    beijing.feed.start()
+    sites.pair()
+    eventually(lambda: re.search(r"UID 4 in mailbox \W?INBOX.*Permission denied", damage(cluster)))
+    bad.chmod(0o600)
+    eventually(lambda: damage(cluster), equals="")
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    assert_all_is_well(sites, ledger, ANNA)
+
+
+@pytest.mark.seconds(50)
+def test_moves_do_not_cost_the_last_sound_text(sites, beijing, shanghai, cluster, ledger):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES, feed={"copy.scrub_interval": "6s"})
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=3)
+    sites.wait_until_equal(ANNA)
+
+    # The record has a tombstone of the first message, which is alive under UID 4.
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} Aside")
+    beijing.dovecot.adm(f"move -u {ANNA} Aside mailbox INBOX uid 1")
+    beijing.dovecot.adm(f"move -u {ANNA} INBOX mailbox Aside all")
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+    flip_a_byte(file_of(beijing, ANNA, 4))
+    eventually(lambda: "UID 4" in damage(cluster))
+
+    # Dovecot moves the damaged file, and both stores will agree on its text.
+    beijing.dovecot.adm(f"move -u {ANNA} Aside mailbox INBOX uid 4")
+    eventually(cluster.held_users, equals={ANNA})
+    assert ledger.lost(beijing) == [(ANNA, letters[0])]
+    assert ledger.lost(shanghai) == []
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox Aside all")
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    assert_all_is_well(sites, ledger, ANNA)

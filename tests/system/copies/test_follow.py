@@ -63,7 +63,7 @@ def test_a_crash_leaves_no_probe_folder_at_home(sites, beijing):
 
     beijing.feed.crash()
     for user in users:
-        beijing.dovecot.adm(f"mailbox create -u {user} mailquorum-work-probe")
+        beijing.dovecot.adm(f"mailbox create -u {user} mailquorum-work-probe-beijing")
     beijing.feed.start()
     sites.wait_until_equal(*users)
 
