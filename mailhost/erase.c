@@ -31,8 +31,7 @@ static enum status check_home(struct erase *x, struct feed_config *c, struct err
     }
     c->state = open(c->state_directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     c->cluster = (struct uuid){0};
-    x->homes.loop = &loop;
-    x->homes.config = c;
+    x->homes = (struct homes){.loop = &loop, .config = c};
     enum status s = homes_open(&x->homes, e);
     const struct home_user *u = homes_find(&x->homes, x->server.user);
     if (s == OK && (u == NULL || u->home.closed || strcmp(u->home.store, c->store) == 0)) {
@@ -126,6 +125,9 @@ static enum status erase(struct erase *x, struct feed_config *c, bool asks, stru
     printf("This removes the kept mail in %s/%s: %s.\n", c->kept_directory, s->user,
            COUNT(kept, "file", "files"));
     if (asks && configure_ask("Remove this mail for good?", e) != OK) {
+        return e->status;
+    }
+    if (asks && exists && check_home(x, c, e) != OK) { /* the question may have waited long */
         return e->status;
     }
     if ((exists && !delete_folders(x, c)) || !kept_erase(s, true, &kept)) {

@@ -137,8 +137,7 @@ static const struct problem_row {
      "look at the log of mailfeed on that host"},
     {PROBLEM_SWEEP, CAUSE_NO_LIST, "Dovecot cannot list its users, so no mail is recorded",
      "some user databases cannot do that, such as `static`. Write the names into a file, one a "
-     "line, "
-     "set [dovecot] users_file in mailfeed.conf, and restart mailfeed"},
+     "line. In mailfeed.conf replace iterate = yes by users_file = FILE, and restart mailfeed"},
     {PROBLEM_POSITION, CAUSE_NONE,
      "the cluster refuses the mail store %n, because another site has a store of this name",
      "give this mail host a certificate with a store name that no other site uses: clusterctl cert "

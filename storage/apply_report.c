@@ -726,6 +726,7 @@ static enum status delete_mailbox(struct apply *a, struct page *p)
             (p->home == 0 || p->home == p->store)) {
             struct deleted lost = apply_deleted_mailbox(a, p->m, p->cursor);
             hold = apply_deleted_count(a, p->c->user, p->store, lost, hold);
+            hold |= p->cursor->damaged > 0 && !p->repairs && live_cursors(p->m) > 1;
         }
         p->m = apply_mailbox_lost(a, p->m, p->cursor, p->c->user, hold);
         p->cursor = NULL;

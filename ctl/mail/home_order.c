@@ -37,8 +37,9 @@ struct move {
     } * users;
     unsigned users_n;
     uint64_t lacks, messages;
-    unsigned emptied; /* users whose INBOX at home is gone */
-    unsigned stay;    /* users for whom nothing changes */
+    unsigned emptied;   /* users whose INBOX at home is gone */
+    unsigned stay;      /* users for whom nothing changes */
+    char left_out[256]; /* the last of them who would need a repair, and why; or empty */
     struct store_ages ages;
     json_t *stores; /* the keys are the stores that the counts rest on; true: users leave it */
     bool old;       /* some count is not known now */
@@ -230,6 +231,7 @@ static void plan_repair(struct move *m, unsigned i)
     m->known = m->known || copy.mailboxes > 0;
     if (why_not != NULL && !needless) {
         screen_line(m->plan->s, "  %s is left out: %s", u->user, why_not);
+        text_format(m->left_out, sizeof(m->left_out), "%.100s is left out: %s", u->user, why_not);
     }
     if (why_not != NULL || needless) {
         m->stay++;
@@ -319,6 +321,9 @@ static enum status describe_repair(struct move *m, struct screen *s)
         return ctl_refuse(
             m->c, STATUS_NOT_FOUND,
             "none of these users has a copy. clusterctl home list names the users of each store");
+    }
+    if (m->stay == m->users_n && m->left_out[0] != '\0') {
+        return ctl_refuse(m->c, STATUS_CONFLICT, "%s", m->left_out);
     }
     (void)show_ages(m, s);
     screen_set(s, "messages", json_count(m->messages));

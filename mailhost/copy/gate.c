@@ -418,6 +418,7 @@ static void compare(struct gate_session *s, bool staged)
                       .staged = staged ? m->staged : (struct uuid){{0}},
                       .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
                       .copy_uidnext = s->scan.copy_uidnext,
+                      .ordered_ms = s->repair.ordered_ms,
                       .deleted_ms = s->repair.undelete.since_ms});
 }
 

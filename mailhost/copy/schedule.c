@@ -544,7 +544,7 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
                                                 : now_ms + SCHEDULE_SETTLE_MS);
     }
     if (u->failures < SCHEDULE_PROBLEM_FAILURES && !u->not_kept && !undeletes && !is_stuck(u)) {
-        /* POP3 may delete a message before the home reports it. On a busy host its prune is late. */
+        /* POP3 may delete a message before the home reports it, and its prune may be late. */
         bool judged = !f->held && u->repair.kind == REPAIR_NONE, strays = judged && f->old_strays;
         bool diverged =
             (judged && f->diverged) || (strays && u->prunes >= SCHEDULE_PROBLEM_FAILURES);

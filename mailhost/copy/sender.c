@@ -70,6 +70,7 @@ static void both_ended(struct sender *r)
                                                   .home = r->config->store,
                                                   .mailbox = run->mailbox.guid,
                                                   .below_uid = UINT32_MAX,
+                                                  .ordered_ms = run->repair.ordered_ms,
                                                   .deleted_ms = run->repair.undelete.since_ms});
     } else {
         over(r, d->end == DSYNC_OK ? NULL : d->why);

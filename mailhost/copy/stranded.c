@@ -12,13 +12,17 @@ static void next_step(struct stranded *s, enum status status);
 /* Facts about a GUID. A UID is a fact, too: the home has or had the message under it. */
 #define FACT_AT_HOME (UINT64_C(1) << 32) /* it need not go there */
 #define FACT_COPIED  (UINT64_C(2) << 32) /* the copy needs no other message with this GUID */
-#define FACT_DELETED (UINT64_C(3) << 32)
+#define FACT_DELETED (UINT64_C(3) << 32) /* before this repair */
 #define FACT_LACKS   (UINT64_C(4) << 32) /* the record has it, and the home has no sound one */
-#define FACT_DAMAGED (UINT64_C(5) << 32) /* plus a UID: under it only the copy is sound */
+#define FACT_TEXT    (UINT64_C(5) << 32) /* value: what both stores have read */
+/* To these the UID of the message is added. */
+#define FACT_GONE    (UINT64_C(6) << 32)
+#define FACT_DAMAGED (UINT64_C(7) << 32) /* at home, and it is sound in the copy */
+#define FACT_SOLE    (UINT64_C(8) << 32) /* only the copy has it. value: what it has read */
 
 struct fact {
     uint8_t hash[12]; /* of the GUID and the kind */
-    uint32_t uid;     /* of the message that shows it */
+    uint32_t value;   /* not 0 */
 };
 
 static struct uuid hash_of(struct bytes guid, uint64_t kind)
@@ -30,45 +34,69 @@ static struct uuid hash_of(struct bytes guid, uint64_t kind)
     return hash;
 }
 
-static void know(struct stranded *s, struct bytes guid, uint64_t kind, uint32_t uid)
+static void know(struct stranded *s, struct bytes guid, uint64_t kind, uint32_t value)
 {
     struct uuid hash = hash_of(guid, kind);
-    struct fact fact = {.uid = uid};
+    struct fact fact = {.value = value};
     memcpy(fact.hash, hash.bytes, sizeof(fact.hash));
     s->failed = s->failed != OK ? s->failed : buffer_append(&s->known, &fact, sizeof(fact));
+}
+
+/* A deletion during the repair may be that of the message which has just come home. An earlier one
+ * does not count against a live row: the user has moved the message out and back again. */
+static void take_tombstone(struct stranded *s, const Mq__MessageRow *m, struct bytes guid)
+{
+    uint64_t at_ms = (uint64_t)m->message->internal_date;
+    if (s->q.deleted_ms != 0 && at_ms >= s->q.deleted_ms) {
+        return;
+    }
+    know(s, guid, FACT_DELETED, 1);
+    know(s, guid, FACT_GONE + m->message->uid, 1);
+    if (at_ms >= s->q.ordered_ms) {
+        know(s, guid, FACT_AT_HOME, 1);
+        know(s, guid, FACT_COPIED, 1);
+    }
+}
+
+static void take_live_row(struct stranded *s, const Mq__MessageRow *m, struct bytes guid, bool home)
+{
+    const char *here = s->config->store;
+    ProtobufCBinaryData hash = m->message->body_hash;
+    uint32_t uid = m->message->uid;
+    uint32_t text = hash.len >= sizeof(text) && !m->disputed ? get_le32(hash.data) | 1 : 0;
+    bool at_home = uuid_zero(&s->q.source), swaps = !uuid_zero(&s->q.staged);
+    bool home_damaged = user_record_damaged(m, s->q.home) && !m->disputed;
+    bool copy_damaged = !at_home && user_record_damaged(m, here) && !m->disputed;
+    bool copy = user_record_has(m, here) && !copy_damaged, sound = home && !home_damaged;
+    s->gap |= sound && !copy && uid < s->q.copy_uidnext;
+    if (!swaps && (copy_damaged || sound)) {
+        know(s, guid, FACT_AT_HOME, 1);
+    }
+    if (!sound || copy) {
+        know(s, guid, sound ? FACT_COPIED : FACT_LACKS, 1);
+    }
+    if (copy && text != 0 && !home_damaged) {
+        know(s, guid, home ? FACT_TEXT : FACT_SOLE + uid, text);
+    }
+    if (home_damaged && copy && !at_home && !swaps) {
+        know(s, guid, FACT_DAMAGED + uid, 1);
+    }
+    if (at_home && home_damaged && s->damage_n < STRANDED_MAX) {
+        s->damage[s->damage_n++] = (struct stranded_damage){hash_of(guid, 0), uid, false};
+    }
 }
 
 static void take_row(struct stranded *s, const Mq__MessageRow *m)
 {
     struct bytes guid = {m->message->guid.data, m->message->guid.len};
-    const char *here = s->config->store;
-    uint32_t uid = m->message->uid;
-    bool at_home = uuid_zero(&s->q.source), home = user_record_has(m, s->q.home);
-    bool swaps = !uuid_zero(&s->q.staged);
-    bool home_damaged = user_record_damaged(m, s->q.home) && !m->disputed;
-    bool copy_damaged = !at_home && user_record_damaged(m, here) && !m->disputed;
-    bool copy = user_record_has(m, here) && !copy_damaged;
-    bool wanted = m->expunged && s->q.deleted_ms != 0 &&
-                  (uint64_t)m->message->internal_date >= s->q.deleted_ms;
-    bool sound = home && !home_damaged && !m->expunged;
-    s->gap |= sound && !copy && uid < s->q.copy_uidnext;
-    if (!swaps && (copy_damaged || sound)) {
-        know(s, guid, FACT_AT_HOME, uid);
-    }
-    if (sound && copy) {
-        know(s, guid, FACT_COPIED, uid);
-    }
-    if (m->expunged ? home && !wanted : !sound) {
-        know(s, guid, m->expunged ? FACT_DELETED : FACT_LACKS, uid);
-    }
+    bool home = user_record_has(m, s->q.home);
     if (home) {
-        know(s, guid, uid, uid);
+        know(s, guid, m->message->uid, 1);
     }
-    if (home_damaged && copy && !at_home && !swaps) {
-        know(s, guid, FACT_DAMAGED + uid, uid);
-    }
-    if (at_home && home_damaged && s->damage_n < STRANDED_MAX) {
-        s->damage[s->damage_n++] = (struct stranded_damage){hash_of(guid, 0), uid, false};
+    if (!m->expunged) {
+        take_live_row(s, m, guid, home);
+    } else if (home) {
+        take_tombstone(s, m, guid);
     }
 }
 
@@ -93,10 +121,10 @@ static int compare_facts(const void *a, const void *b)
 {
     const struct fact *x = a, *y = b;
     int order = memcmp(x->hash, y->hash, sizeof(x->hash));
-    return order != 0 ? order : (x->uid < y->uid) - (x->uid > y->uid); /* the highest UID first */
+    return order != 0 ? order : (x->value > y->value) - (x->value < y->value);
 }
 
-/* Returns the highest UID that shows this fact; 0: none does. */
+/* Returns the value of the fact; 0: it is not known. */
 static uint32_t knows(const struct stranded *s, struct bytes guid, uint64_t kind)
 {
     const struct fact *facts = (const struct fact *)s->known.data;
@@ -110,18 +138,25 @@ static uint32_t knows(const struct stranded *s, struct bytes guid, uint64_t kind
             high = middle;
         }
     }
-    return low < n && memcmp(facts[low].hash, hash.bytes, sizeof(facts->hash)) == 0 ? facts[low].uid
-                                                                                    : 0;
+    return low < n && memcmp(facts[low].hash, hash.bytes, sizeof(facts->hash)) == 0
+               ? facts[low].value
+               : 0;
 }
 
-/* A message that was moved out and back again has two rows. The later one tells its fate. */
+/* The home may have damaged the message, and then have moved it. Then the sole one is the sound. */
+static bool has_other_text(const struct stranded *s, uint32_t uid, struct bytes guid)
+{
+    uint32_t own = knows(s, guid, FACT_SOLE + uid), other = knows(s, guid, FACT_TEXT);
+    return own != 0 && other != 0 && own != other;
+}
+
 static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
 {
     bool at_copy = !uuid_zero(&s->q.source);
-    uint32_t deleted_uid = knows(s, guid, FACT_DELETED);
-    bool deleted = deleted_uid > knows(s, guid, FACT_LACKS);
-    bool known = (deleted || knows(s, guid, FACT_AT_HOME) || (at_copy && deleted_uid >= uid)) &&
-                 !knows(s, guid, FACT_DAMAGED + uid);
+    bool deleted = knows(s, guid, FACT_DELETED) && !knows(s, guid, FACT_LACKS);
+    bool known =
+        (deleted || knows(s, guid, FACT_AT_HOME) || (at_copy && knows(s, guid, FACT_GONE + uid))) &&
+        !knows(s, guid, FACT_DAMAGED + uid);
     struct uuid hash = hash_of(guid, 0);
     if (uid >= s->q.below_uid && !known) {
         s->unsure = true;
@@ -133,7 +168,8 @@ static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
     for (uint32_t i = 0; i < s->damage_n; i++) {
         s->damage[i].came |= goes && uuid_equal(&s->damage[i].hash, &hash);
     }
-    if (at_copy && (deleted || knows(s, guid, FACT_COPIED)) && !knows(s, guid, uid)) {
+    if (at_copy && (deleted || knows(s, guid, FACT_COPIED)) && !knows(s, guid, uid) &&
+        !has_other_text(s, uid, guid)) {
         (void)uid_set_add(&s->surplus, uid);
     }
 }
@@ -150,7 +186,7 @@ static enum status on_message(struct message_list *l, uint32_t uid, struct bytes
     if (s->step == STRANDED_COPY) {
         look_for(s, uid, guid);
     } else if (!damaged) {
-        know(s, guid, FACT_AT_HOME, uid);
+        know(s, guid, FACT_AT_HOME, 1);
     }
     return s->failed;
 }

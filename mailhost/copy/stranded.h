@@ -39,6 +39,7 @@ struct stranded_question {
     struct uuid staged;      /* not zero: this folder counts in place of what the home has */
     uint32_t below_uid;      /* later messages are left out */
     uint32_t copy_uidnext;   /* as the record has it; for `gap` */
+    uint64_t ordered_ms;     /* of the repair */
     uint64_t deleted_ms;     /* not 0: what the home has deleted since then is stranded, too */
 };
 

@@ -314,7 +314,7 @@ static bool erase_tree(int parent, const char *name, unsigned depth, bool remove
     bool erased = true;
     int flags = d != NULL ? AT_REMOVEDIR : 0;
     *files += d == NULL;
-    for (const char *entry; erased && (entry = next_name(d)) != NULL;) {
+    for (const char *entry; erased && d != NULL && (entry = next_name(d)) != NULL;) {
         erased = erase_tree(dirfd(d), entry, depth + 1, removes, files);
     }
     if (d != NULL) {

@@ -163,6 +163,17 @@ def test_moves_do_not_cost_the_last_sound_text(sites, beijing, shanghai, cluster
     eventually(cluster.held_users, equals={ANNA})
     assert ledger.lost(beijing) == [(ANNA, letters[0])]
     assert ledger.lost(shanghai) == []
-    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox Aside all")
+
+    # Back in the INBOX it has the GUID of the held message, and still does not replace it.
+    beijing.dovecot.adm(f"move -u {ANNA} INBOX mailbox Aside all")
+    eventually(lambda: [bool(message["body_hash"]) for message in cluster.ask(
+        f"mailbox show {ANNA} INBOX --messages")["messages"]], equals=[True] * 4)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+    assert ledger.lost(shanghai) == []
+
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 5:*")
+    eventually(lambda: len(cluster.ask(f"mailbox show {ANNA} INBOX --messages")["messages"]),
+               equals=3)
     cluster.change(f"repair {ANNA}", confirm=ANNA)
     assert_all_is_well(sites, ledger, ANNA)

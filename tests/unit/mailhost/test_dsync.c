@@ -388,7 +388,7 @@ static void a_step_that_dovecot_has_missed_fails_the_whole_task(void)
     dsync.tidy = TIDY_PROBE;
     start_home("");
     int fd = connected();
-    hears(fd, "\tanna\tmailbox list\t--\t" WORK_FOLDER "probe%\n");
+    hears(fd, "\tanna\tmailbox list\t--\t" WORK_FOLDER "probe-%\n");
     close(fd);
     until_ended(DSYNC_FAILED, "Dovecot has closed the connection. Its log may say why");
     finish();

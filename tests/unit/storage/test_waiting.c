@@ -42,7 +42,9 @@ static uint32_t reads(const char *store, int text)
     c_read_back.user = (char *)(uintptr_t) "ada";
     c_read_back.store = (char *)(uintptr_t)store;
     c_read_back.mailbox = (ProtobufCBinaryData){sizeof(guid), guid};
-    c_read_back.uidvalidity = report_new(&r, "ada", store, 1, 0, 0)->c.uidvalidity;
+    struct report *any = report_new(&r, "ada", store, 1, 0, 0);
+    c_read_back.uidvalidity = any->c.uidvalidity;
+    free(any);
     c_read_back.messages = &rows;
     c_read_back.n_messages = 1;
     c_read_back.decides = text == IS_RIGHT;
