@@ -402,5 +402,6 @@ enum status feed_config_identify(struct feed_config *c, struct tls_context **out
     memcpy(c->host, i->name, sizeof(c->host));
     memcpy(c->site, i->site, sizeof(c->site));
     memcpy(c->store, i->store, sizeof(c->store));
+    memcpy(c->names.store, i->store, sizeof(c->names.store));
     return OK;
 }

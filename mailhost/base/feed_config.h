@@ -20,10 +20,11 @@ struct copy_limits { /* 0: none */
     uint64_t runs, bytes_per_s, cpu_percent;
 };
 
-/* Of the namespace with the INBOX. */
+/* What the helper needs to name a work folder. It reads no certificate, so it knows no store. */
 struct folder_names {
-    char prefix[STORE_PREFIX_SIZE];
-    char separator; /* 0: not known yet */
+    char prefix[STORE_PREFIX_SIZE]; /* of the namespace with the INBOX */
+    char separator;                 /* of that namespace; 0: not known yet */
+    char store[NAME_MAX_BYTES + 1];
 };
 
 struct feed_config {

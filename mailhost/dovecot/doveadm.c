@@ -85,7 +85,7 @@ static enum status start(struct child *c, uv_loop_t *loop, const struct feed_con
                          struct doveadm_question *q, const char *user, int file)
 {
     strncpy(q->user, user != NULL ? user : "", sizeof(q->user) - 1);
-    memcpy(q->prefix, f->names.prefix, sizeof(q->prefix));
+    q->names = f->names;
     c->harmless = c->harmless == NULL ? doveadm_harmless : c->harmless;
     c->status_explained = false;
     if (file >= 0) {

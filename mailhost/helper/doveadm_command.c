@@ -104,7 +104,7 @@ static bool question_valid(const struct feed_config *f, const struct doveadm_que
 {
     return q->ask < QUESTIONS_N && file == questions[q->ask].file &&
            memchr(q->user, '\0', sizeof(q->user)) != NULL &&
-           memchr(q->prefix, '\0', sizeof(q->prefix)) != NULL &&
+           memchr(q->names.prefix, '\0', sizeof(q->names.prefix)) != NULL &&
            (questions[q->ask].user ? doveadm_user_allowed(f, q->user) : q->user[0] == '\0');
 }
 

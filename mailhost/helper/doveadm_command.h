@@ -49,7 +49,7 @@ struct doveadm_question {
     uint32_t ask;
     char user[USER_NAME_MAX + 1];
     struct uuid mailbox;
-    char prefix[STORE_PREFIX_SIZE]; /* DOVEADM_PROBE: of the namespace with the INBOX */
+    struct folder_names names; /* DOVEADM_PROBE */
 };
 _Static_assert(sizeof(struct doveadm_question) <= 512, "a question is small");
 

@@ -248,7 +248,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
         (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
     }
     if (o->tidy >= TIDY_PROBE) {
-        work_folder_remove(s, o, work_folder_own(s, WORK_PROBE).text);
+        work_folder_remove(s, o, work_folder_own(&o->names, WORK_PROBE).text);
     }
     if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL) {
         work_folder_remove(s, o, WORK_REJOIN);

@@ -115,7 +115,7 @@ static int ask_server(const struct order *o, const struct feed_config *config)
     if (o->q.ask == DOVEADM_KEPT) {
         dprintf(STDOUT_FILENO, "%s", doveadm_server_keeps(&s) ? "yes\n" : "");
     } else {
-        enum store_probe result = probe_message_try(&s, o->q.prefix);
+        enum store_probe result = probe_message_try(&s, &o->q.names);
         dprintf(STDOUT_FILENO, "%d %s\n", result, result == STORE_PROBE_PASSED ? "" : s.why);
     }
     return 0;

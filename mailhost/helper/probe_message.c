@@ -165,12 +165,13 @@ static enum store_probe take_steps(struct doveadm_server *s, int file, struct no
     return is_kept ? STORE_PROBE_PASSED : STORE_PROBE_NOT_KEPT;
 }
 
-enum store_probe probe_message_try(struct doveadm_server *s, const char *prefix)
+enum store_probe probe_message_try(struct doveadm_server *s, const struct folder_names *names)
 {
     static struct note n, left; /* s->user borrows from them */
     char path[PATH_MAX], why[sizeof(s->why)];
     snprintf(n.user, sizeof(n.user), "%s", s->user);
-    text_format(n.folder, sizeof(n.folder), "%s%s", prefix, work_folder_own(s, WORK_MESSAGE).text);
+    text_format(n.folder, sizeof(n.folder), "%s%s", names->prefix,
+                work_folder_own(names, WORK_MESSAGE).text);
     snprintf(path, sizeof(path), "%s/.probe", s->config->kept_directory);
     int file = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (file < 0) {

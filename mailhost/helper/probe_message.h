@@ -13,8 +13,7 @@
 
 #include "mailhost/helper/doveadm_server.h"
 
-/* Tries it as s->user. prefix: that of the namespace with the INBOX. After a failure s->why has the
- * reason. */
-enum store_probe probe_message_try(struct doveadm_server *s, const char *prefix);
+/* Tries it as s->user. After a failure s->why has the reason. */
+enum store_probe probe_message_try(struct doveadm_server *s, const struct folder_names *names);
 
 #endif

@@ -1,6 +1,7 @@
 /* Sequences of doveadm commands. The order of the commands makes them safe to repeat. */
 #include "mailhost/helper/work_folder.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -47,11 +48,12 @@ struct folder_name work_folder_name(const struct dsync_order *o, const char *fol
     return joined(o->names.prefix, folder);
 }
 
-struct folder_name work_folder_own(const struct doveadm_server *s, const char *folder)
+struct folder_name work_folder_own(const struct folder_names *names, const char *folder)
 {
-    struct folder_name name = joined(joined(folder, "-").text, s->config->store);
-    for (char *at; (at = strchr(name.text, '.')) != NULL;) {
-        *at = '_'; /* a dot may be Dovecot's separator */
+    struct folder_name name;
+    text_format(name.text, sizeof(name.text), "%s-%.*s", folder, NAME_MAX_BYTES, names->store);
+    for (char *at = name.text; *at != '\0'; at++) {
+        *at = isalnum((unsigned char)*at) ? *at : '-'; /* no separator, and no pattern */
     }
     return name;
 }
@@ -151,7 +153,7 @@ static bool create_with_guid(struct doveadm_server *s, const struct uuid *guid, 
 
 bool work_folder_probe(struct doveadm_server *s, const struct dsync_order *o)
 {
-    struct folder_name probe = work_folder_own(s, WORK_PROBE);
+    struct folder_name probe = work_folder_own(&o->names, WORK_PROBE);
     work_folder_remove(s, o, probe.text);
     return uuid_zero(&o->mailbox.guid) ||
            create_with_guid(s, &o->mailbox.guid, work_folder_name(o, probe.text).text);

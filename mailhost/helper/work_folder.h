@@ -22,7 +22,7 @@ struct folder_name {
 /* The whole name of a work folder on this host. */
 struct folder_name work_folder_name(const struct dsync_order *o, const char *folder);
 /* A `folder` for this store alone. Two hosts with one storage may try their probes at one time. */
-struct folder_name work_folder_own(const struct doveadm_server *s, const char *folder);
+struct folder_name work_folder_own(const struct folder_names *names, const char *folder);
 /* With its messages. It need not exist. */
 void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder);
 /* The name of the user's mailbox with this GUID; empty: there is none. */

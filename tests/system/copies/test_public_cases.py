@@ -199,7 +199,7 @@ def test_the_probe_message_refuses_a_copy_that_nobody_could_read(sites, beijing,
 def test_a_crash_leaves_no_probe_message_behind(sites, beijing, cluster):
     def probe_is_under_way():
         for _ in range(2000):
-            if any(home.homes.glob(f"*/Maildir/.{repairs.WORK_FOLDER}message-*")):
+            if any(home.homes.glob(f"*/Maildir/.{repairs.WORK_FOLDER}message-beijing")):
                 return True
             time.sleep(0.001)
 
