@@ -106,6 +106,7 @@ class Day:
     def looks(self, client, home, copy):
         before = time.monotonic() - DELAY_MAX_SECONDS - 2
         if self.cluster.ctl("status", code=None).stdout.startswith("OK"):
+            print("status is OK")
             old = {id for id in client.accepted - client.deleting
                    if self.accepted_at.get(id, before) < before}
             assert old - set(client.reads(at=copy)) - set(client.reads(at=copy)) == set()
@@ -120,7 +121,9 @@ class Day:
 def test_the_surviving_site_has_all_that_reached_it(sites, cluster, ledger, lab, seed, run):
     lab.random.seed(f"{seed} {run}")
     sites.choose_stores(run, seed)
-    sites.start(*USERS, nodes=THREE_NODES, delay_ms=15, feed={"feed.lease_ttl": "2s"})
+    # Idle sweeps at the usual pace of the tests would take half of the processor time of a run.
+    sites.start(*USERS, nodes=THREE_NODES, delay_ms=15,
+                feed={"feed.lease_ttl": "2s", "dovecot.sweep_interval": "5s"})
     cluster.change(f"config set copy.delay_max {DELAY_MAX_SECONDS}s", confirm="copy.delay_max")
     day = Day(sites, ledger, lab.random)
     for client in day.clients:
