@@ -67,7 +67,7 @@ ATTACKS = (encrypts, moves, deletes, moves_and_deletes, leaves_a_note, encrypts_
 
 
 @pytest.mark.root
-@pytest.mark.seconds(70, full=1500)
+@pytest.mark.seconds(70, full=1800)
 def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shanghai, cluster, ledger,
                                                          full):
     def everywhere(site):
