@@ -136,7 +136,7 @@
     X(HOME_CHANGED, PLAN_STALE, "the home of this user has changed since then")                    \
     X(HOME_OLD_HOST, CONFLICT,                                                                     \
       "the present home may still take mail. Switch its mail server off, and say how with "        \
-      "--old-host-is-off")                                                                         \
+      "--old-host-is-off TEXT")                                                                    \
     X(HOME_NOT_NEXT, CONFLICT, "this store is not the next home of the user, or no longer")        \
     X(LAYOUT_CHANGED, PLAN_STALE, "the nodes or shards of the cluster have changed since then")    \
     X(SHARD_HAS_USERS, CONFLICT, "the shard still has users. Move them with clusterctl user move") \

@@ -87,10 +87,11 @@ static enum status show_progress(struct listing *l, const Mq__Home *h)
     for (unsigned i = 0; i < u.stores; i++) {
         left += u.messages - u.of[i].messages;
     }
-    screen_note(l->s, "the %s of %s has run for %s. The stores differ in %s",
+    screen_note(l->s, "the %s of %s has run for %s. %s%s",
                 u.undeletes ? "undelete" : words_repair(h->repair), h->user,
                 age_format(clock_wall_ms(&clock_system), h->repair_ms, span),
-                COUNT(left, "message", "messages"));
+                left > 0 ? "The stores differ in " : "The feeds are not done yet",
+                left > 0 ? COUNT(left, "message", "messages") : "");
     return status;
 }
 

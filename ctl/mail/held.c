@@ -43,7 +43,7 @@ static void show_row(struct screen *s, const Mq__LossMailbox *b, const char *sha
                      json_hex((struct bytes){b->guid.data, b->guid.len}), "messages",
                      json_u64(b->held_messages), "whole", b->whole, "since", json_time(b->held_ms),
                      "store", json_text_or_null(b->held_store), "shard", json_text(shard)));
-    screen_cell(s, "WHAT", "%s", b->whole ? "the folder is gone" : "some messages");
+    screen_cell(s, "WHAT", "%s", b->whole ? "the folder is gone" : "messages are gone");
     screen_cell(s, "SINCE", "%s", age_format(clock_wall_ms(&clock_system), b->held_ms, span));
 }
 
@@ -155,6 +155,8 @@ static enum status release_make(struct plan *p, void *arg)
         p->s,
         "the copies then delete this mail, too. For 7 days clusterctl undelete can bring it "
         "back");
+    screen_note(p->s,
+                "first wait for each repair of these users that clusterctl copy status shows");
     return OK;
 }
 

@@ -278,9 +278,9 @@ static void warn_of_living_home(const struct record_age *age, const char *store,
 {
     char text[600], hint[400], names[2][TEXT_NAME_SIZE], span[SPAN_TEXT_SIZE];
     text_format(text, sizeof(text),
-                "the old host is not off: the feed on %s reported %s ago, and its Dovecot answers. "
-                "Mail that reaches store %s after its last report is not counted here, and may "
-                "stay behind",
+                "the old host may still run: the feed on %s reported %s ago, and its Dovecot "
+                "answered. Mail that reaches store %s after its last report is not counted "
+                "here, and may stay behind",
                 text_name(age->feed->status->host, names[0]), span_format(age->feed->age_ms, span),
                 text_name(store, names[1]));
     text_format(hint, sizeof(hint),
@@ -438,7 +438,7 @@ static enum status submit(struct move *m, unsigned i)
     body.generation = m->users[i].generation;
     body.old_host = (char *)(uintptr_t)(o->old_host != NULL ? o->old_host : "");
     body.reason = (char *)(uintptr_t)o->reason;
-    ctl_doing(m->c, "user %.100s to store %.100s, after %u others", body.user, body.store, i);
+    ctl_doing(m->c, "user %.100s to store %.100s (%u done before)", body.user, body.store, i);
     enum status s = m->users[i].disputed > 0 ? each_dispute(m, &m->users[i], true) : OK;
     s = s == OK ? ctl_submit(m->c, body.user, 0, &command) : s;
     return s == OK && m->repair != REPAIR_NONE ? mailbox_touch(m->c, body.user, "") : s;
@@ -487,7 +487,6 @@ static enum status run(struct ctl *c, enum repair repair, const char *store, con
 enum status run_home_set(struct ctl *c)
 {
     const char *store = c->arguments.options.store;
-    c->hint = "switch off the mail server of the old home, and say how: --old-host-is-off TEXT";
     if (c->arguments.options.to == NULL) {
         return ctl_refuse(c, STATUS_INVALID, "name the new home: --to STORE");
     }

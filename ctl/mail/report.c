@@ -167,20 +167,21 @@ static void window_line(struct report *r, const struct store_sum *x)
     bool at_site = there(r, x);
     if (x->site[0] == '\0') {
         screen_line(
-            r->s, "the site of store %s (%s) is not known: its messages count as copies elsewhere",
+            r->s,
+            "the site of store %s (shard %s) is not known: its messages count as copies elsewhere",
             x->store, x->shard_name);
     } else if (x->complete_ms == 0) {
-        screen_line(r->s, "store %s at %s (%s) was never reported completely: %s", x->store,
+        screen_line(r->s, "store %s at %s (shard %s) was never reported completely: %s", x->store,
                     x->site, x->shard_name,
                     at_site ? "you may lose more than is listed"
                             : "it may have more copies than are counted");
     } else if (at_site) {
         screen_line(r->s,
-                    "store %s at %s (%s): everything that it held %s ago is counted. You may also "
-                    "lose what arrived since then",
+                    "store %s at %s (shard %s): everything that it held %s ago is counted. You may "
+                    "also lose what arrived since then",
                     x->store, x->site, x->shard_name, store_behind(x, r->now_ms, span));
     } else {
-        screen_line(r->s, "store %s at %s (%s): its copies are counted as they were %s ago",
+        screen_line(r->s, "store %s at %s (shard %s): its copies are counted as they were %s ago",
                     x->store, x->site, x->shard_name, store_behind(x, r->now_ms, span));
     }
 }

@@ -38,7 +38,7 @@ struct folder {
 };
 
 struct change {
-    uint8_t guid[GUID_SIZE]; /* first, for compare_changes() */
+    uint8_t guid[GUID_SIZE];
     bool deleted;
     size_t folder;
 };
@@ -50,7 +50,7 @@ struct job {
     struct buffer users;            /* of struct user */
     struct buffer folders, changes; /* of the user at hand */
     struct counts all;
-    unsigned changed;          /* folders */
+    unsigned covered, changed; /* folders */
     size_t left_out;           /* users whose INBOX was replaced */
     const char *left_out_user; /* the first of them; borrowed from `users` */
 };
@@ -171,10 +171,13 @@ static enum status read_changes(struct job *j, struct user *u, size_t folder)
 
 static int compare_changes(const void *a, const void *b)
 {
-    return memcmp(a, b, GUID_SIZE);
+    const struct change *x = a, *y = b;
+    int order = memcmp(x->guid, y->guid, GUID_SIZE);
+    return order != 0 ? order : (x->folder > y->folder) - (x->folder < y->folder);
 }
 
-/* A message that was deleted in several folders comes back once. */
+/* A message that was deleted in several folders comes back once. It does not come at all if one of
+ * them has it again, as after an earlier undelete. */
 static void count_changes(struct job *j)
 {
     struct change *x = (struct change *)j->changes.data;
@@ -185,13 +188,21 @@ static void count_changes(struct job *j)
     }
     for (size_t first = 0, end = 0; first < n; first = end) {
         struct folder *from = NULL, *to = NULL;
-        for (; end < n && compare_changes(&x[first], &x[end]) == 0; end++) {
+        bool lives = false, is_back = false;
+        while (end < n && memcmp(x[first].guid, x[end].guid, GUID_SIZE) == 0) {
             struct folder *f = &folders[x[end].folder];
-            from = x[end].deleted && (from == NULL || f->covered) ? f : from;
-            to = x[end].deleted ? to : f;
+            bool lost = false, has = false;
+            for (size_t here = end; end < n && compare_changes(&x[here], &x[end]) == 0; end++) {
+                *(x[end].deleted ? &lost : &has) = true;
+            }
+            from = lost && !has && (from == NULL || f->covered) ? f : from;
+            to = has && !lost ? f : to;
+            lives = lives || has;
+            is_back = is_back || (lost && has && f->covered);
         }
+        from = is_back ? NULL : from;
         if (from != NULL) {
-            ++*(to != NULL ? &from->n.moved_away : &from->n.deleted);
+            ++*(lives ? &from->n.moved_away : &from->n.deleted);
         }
         if (to != NULL) {
             ++*(from != NULL ? &to->n.moved_here : &to->n.added);
@@ -202,12 +213,12 @@ static void count_changes(struct job *j)
 static void show_folder(struct job *j, struct screen *s, const char *user, const struct folder *f)
 {
     const struct counts *n = &f->n;
+    j->covered += f->covered;
     if (!f->covered || n->deleted + n->moved_away + n->moved_here + n->added == 0) {
         return;
     }
     j->all.deleted += n->deleted;
     j->all.moved_away += n->moved_away;
-    j->all.added += n->added;
     if (j->changed++ < FOLDERS_SHOWN) {
         screen_line(s,
                     "  %s, %s: %" PRIu64 " deleted, %" PRIu64 " moved away, %" PRIu64
@@ -268,6 +279,7 @@ static enum status choose_users(struct job *j)
 static void describe(const struct job *j, struct screen *s)
 {
     char since[MOMENT_TEXT_SIZE];
+    size_t users = j->users.size / sizeof(struct user) - j->left_out;
     uint64_t back = j->all.deleted + (j->order.moved ? j->all.moved_away : 0);
     if (j->changed > FOLDERS_SHOWN) {
         screen_line(s, "  and %s: -o json lists all",
@@ -275,15 +287,17 @@ static void describe(const struct job *j, struct screen *s)
     }
     screen_set(s, "since", json_time(j->order.since_ms));
     screen_set(s, "messages", json_count(back));
-    screen_summary(
-        s, "what %s lost since %s comes back: %s, and all folders that were deleted",
-        COUNT(j->users.size / sizeof(struct user) - j->left_out, "user has", "users have"),
-        moment_format(j->order.since_ms, since), COUNT(back, "message", "messages"));
-    screen_note(
-        s,
-        "nothing is removed, so the %s since then. Only mail that a copy still keeps can "
-        "come back: 7 days, unless [copy] retention says otherwise",
-        COUNT(j->all.added, "message stays that was added", "messages stay that were added"));
+    screen_summary(s, "%s, which %s lost since %s",
+                   COUNT(back, "message comes back", "messages come back"),
+                   COUNT(users, "user has", "users have"), moment_format(j->order.since_ms, since));
+    if (users > 0 && j->order.folder == 0) {
+        screen_note(s, "deleted folders come back, too. Their mail may be missing from this count");
+    } else if (users > 0 && j->covered == 0) {
+        screen_note(s, "the record has no folder of this name. Check it, unless it was deleted");
+    }
+    screen_note(s,
+                "the command removes nothing. It brings only mail that a copy still keeps: 7 days, "
+                "unless [copy] retention says otherwise");
     if (j->left_out > 0) {
         screen_note(s,
                     "%s nothing, because the INBOX was replaced; -o json lists all. Unless that "
@@ -340,7 +354,7 @@ static enum status apply(struct plan *p, void *arg)
         body.user = users[i].name;
         body.store = users[i].home;
         body.generation = users[i].generation;
-        ctl_doing(j->c, "user %.100s, after %zu others", body.user, i);
+        ctl_doing(j->c, "user %.100s (%zu done before)", body.user, i);
         status = ctl_submit(j->c, body.user, 0, &command);
         status = status != OK ? status : mailbox_touch(j->c, body.user, "");
     }

@@ -113,7 +113,7 @@ static void in_time(const Mq__StatusView *v, const struct mail_sums *sums, bool 
                      COUNT(all->waiting_messages, "message", "messages"),
                      span_format(record_ms_since(v, all->waiting_ms), span));
     } else {
-        sentence_add(&s, held ? "no mail waits for its copy"
+        sentence_add(&s, held ? "held mail may exist at one site only, and no other mail waits"
                               : "all recorded mail exists at two sites or more");
     }
     if (age.state == RECORD_SLOW) {

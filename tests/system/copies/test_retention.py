@@ -71,6 +71,8 @@ def test_deleted_mail_comes_back_once_with_folder_flags_and_date(sites, beijing,
     repairs.assert_a_clean_end(sites, ANNA)
     unfiled = [message for message in before if ("Filed", *message[1:]) not in filed]
     assert mail_of(beijing) == sorted(unfiled + filed)
+    eventually(lambda: cluster.ask(f"undelete {ANNA} --since {since} --moved --plan")["messages"],
+               equals=len(filed))
 
     undelete(cluster, f"beijing --since {since} --moved --folder INBOX")
     repairs.assert_a_clean_end(sites, ANNA)
