@@ -131,8 +131,8 @@ static void on_dsync_ended(struct dsync *d)
     if (r->state == SENDER_PROBES && d->end == DSYNC_OK && r->connected) {
         ask_gate(r);
     } else if (d->task == DSYNC_KEEP && d->end == DSYNC_OK && r->stranded.surplus.n > 0) {
-        if (dsync_start(d, DSYNC_REPLACE, r->run.user, &r->run.mailbox, r->stranded.surplus.text) !=
-            OK) {
+        if (dsync_start(d, DSYNC_REPLACE_DAMAGED, r->run.user, &r->run.mailbox,
+                        r->stranded.surplus.text) != OK) {
             over(r, "the damaged messages could not be removed");
         }
     } else if (r->state == SENDER_PROBES || r->state == SENDER_KEEPS) {

@@ -181,7 +181,13 @@ static enum status on_message(struct message_list *l, uint32_t uid, struct bytes
     struct stranded *s = l->arg;
     bool damaged = false;
     for (uint32_t i = 0; i < s->damage_n; i++) {
-        damaged |= s->damage[i].uid == uid;
+        struct stranded_damage *d = &s->damage[i];
+        if (s->step == STRANDED_HOME && d->uid == uid) {
+            /* A home that went back to a snapshot has other, sound mail under this UID. */
+            struct uuid hash = hash_of(guid, 0);
+            damaged = guid.size == 0 || uuid_equal(&d->hash, &hash);
+            d->hash = damaged ? d->hash : (struct uuid){{0}};
+        }
     }
     if (s->step == STRANDED_COPY) {
         look_for(s, uid, guid);

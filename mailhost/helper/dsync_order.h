@@ -34,6 +34,7 @@ enum dsync_task {
     DSYNC_LEND,
     DSYNC_KEEP,
     DSYNC_REPLACE,
+    DSYNC_REPLACE_DAMAGED,
     DSYNC_SWAP,
     DSYNC_PRUNE,        /* the messages go to the kept mail (kept.h) */
     DSYNC_PRUNE_FOLDER, /* the same, and then the mailbox goes if it is empty */

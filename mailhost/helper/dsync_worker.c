@@ -282,6 +282,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
         case DSYNC_KEEP:
             return work_folder_keep(s, o, text);
         case DSYNC_REPLACE:
+        case DSYNC_REPLACE_DAMAGED:
             return kept_replace(s, o, text);
         case DSYNC_SWAP:
             return work_folder_swap(s, o, text, kept_replace);

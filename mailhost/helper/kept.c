@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "mailhost/base/mailbox_name.h"
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/reader.h"
@@ -124,10 +125,10 @@ static bool note_name(struct doveadm_server *s, int user, const char *guid,
 }
 
 /* The directory shows that the namespace exists, and that kept_expire() will find its mail. */
-static bool make_folder(struct doveadm_server *s, int user, const char *folder, const char *guid)
+static bool make_folder(struct doveadm_server *s, int user, const char *folder)
 {
-    char path[sizeof(MAIL "/.") + UUID_TEXT_SIZE];
-    snprintf(path, sizeof(path), MAIL "/.%s", guid);
+    char path[PATH_MAX];
+    snprintf(path, sizeof(path), MAIL "/.%s", folder + strlen(KEPT_PREFIX));
     if (faccessat(user, path, F_OK, 0) != 0) {
         (void)doveadm_server_run(s, WORDS("mailbox create", "--", folder));
     }
@@ -136,16 +137,17 @@ static bool make_folder(struct doveadm_server *s, int user, const char *folder, 
                                s->config->kept_directory);
 }
 
-static bool keep(struct doveadm_server *s, const struct dsync_mailbox *m, const char *uids)
+static bool keep(struct doveadm_server *s, const struct dsync_mailbox *m, const char *suffix,
+                 const char *uids)
 {
-    char guid[UUID_TEXT_SIZE], folder[sizeof(KEPT_PREFIX) + UUID_TEXT_SIZE];
+    char guid[UUID_TEXT_SIZE], folder[sizeof(KEPT_PREFIX KEPT_REPLACED) + UUID_TEXT_SIZE];
     int user = -1;
     uuid_format(&m->guid, guid);
-    snprintf(folder, sizeof(folder), KEPT_PREFIX "%s", guid);
+    snprintf(folder, sizeof(folder), KEPT_PREFIX "%s%s", guid, suffix);
     if (!kept_prepare(s, &user)) {
         return false;
     }
-    bool ready = note_name(s, user, guid, m) && make_folder(s, user, folder, guid);
+    bool ready = note_name(s, user, guid, m) && make_folder(s, user, folder);
     close(user);
     return ready &&
            doveadm_server_run(s, WORDS("move", "--", folder, "mailbox-guid", guid, "uid", uids));
@@ -154,7 +156,7 @@ static bool keep(struct doveadm_server *s, const struct dsync_mailbox *m, const 
 bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
 {
     struct folder_name name = {""};
-    if (uids[0] != '\0' && !keep(s, &o->mailbox, uids)) {
+    if (uids[0] != '\0' && !keep(s, &o->mailbox, "", uids)) {
         return false;
     }
     if (o->task == DSYNC_PRUNE_FOLDER && !work_folder_find(s, &o->mailbox.guid, &name)) {
@@ -189,8 +191,8 @@ bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const c
     static struct uid_set some;
     static struct reading reading;
     char guid[UUID_TEXT_SIZE];
-    const char *value;
-    bool done = uids[0] == '\0' || keep(s, m, uids);
+    const char *value, *suffix = o->task == DSYNC_REPLACE_DAMAGED ? KEPT_DAMAGED : KEPT_REPLACED;
+    bool done = uids[0] == '\0' || keep(s, m, suffix, uids);
     uuid_format(&m->guid, guid);
     while (!done) { /* each round removes some messages, or fails */
         memset(&some, 0, sizeof(some));
@@ -202,8 +204,9 @@ bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const c
             (void)uid_set_add(&some, (uint32_t)strtoul(value, NULL, 10));
         }
         done = some.n < READER_MESSAGES_MAX;
-        if (some.n > 0 && !(reader_read(s, &m->guid, some.text, &reading) &&
-                            expunge_unreadable(s, guid, &reading) && keep(s, m, some.text))) {
+        if (some.n > 0 &&
+            !(reader_read(s, &m->guid, some.text, &reading) &&
+              expunge_unreadable(s, guid, &reading) && keep(s, m, suffix, some.text))) {
             return false;
         }
     }
@@ -249,11 +252,23 @@ static uint64_t remove_files(int parent, const char *directory, time_t before)
     return removed;
 }
 
+/* The name of a mailbox is noted until undelete has no more mail of it. */
+static void expire_note(int user, int mail, const char *folder)
+{
+    char deleted[UUID_TEXT_SIZE + 1], replaced[sizeof(deleted) + sizeof(KEPT_REPLACED)];
+    struct uuid guid;
+    text_format(deleted, sizeof(deleted), "%.*s", UUID_TEXT_SIZE, folder);
+    text_format(replaced, sizeof(replaced), "%s" KEPT_REPLACED, deleted);
+    if (uuid_parse(deleted + 1, &guid) && faccessat(mail, deleted, F_OK, 0) != 0 &&
+        faccessat(mail, replaced, F_OK, 0) != 0) {
+        (void)unlinkat(user, deleted + 1, 0);
+    }
+}
+
 /* A folder goes when it has been empty for a whole retention. The kernel removes only empty
  * directories, so a message that comes at this moment stays. */
 static uint64_t expire_folder(int user, int mail, const char *name, time_t before)
 {
-    struct uuid guid;
     int fd = openat(mail, name, DIRECTORY);
     bool idle = is_older(fd, "cur", before) && is_older(fd, "new", before);
     uint64_t removed = remove_files(fd, "cur", before) + remove_files(fd, "new", before);
@@ -262,8 +277,8 @@ static uint64_t expire_folder(int user, int mail, const char *name, time_t befor
         unlinkat(fd, "cur", AT_REMOVEDIR) == 0) {
         (void)unlinkat(fd, "tmp", AT_REMOVEDIR);
         (void)remove_files(mail, name, INT64_MAX); /* Dovecot's indexes */
-        if (unlinkat(mail, name, AT_REMOVEDIR) == 0 && uuid_parse(name + 1, &guid)) {
-            (void)unlinkat(user, name + 1, 0);
+        if (unlinkat(mail, name, AT_REMOVEDIR) == 0) {
+            expire_note(user, mail, name);
         }
     }
     close(fd);

@@ -6,6 +6,8 @@
  *       GUID                               the name that the mailbox with this GUID had
  *       mail/                              a Maildir of the user: Dovecot's namespace KEPT_PREFIX
  *       mail/.GUID/                        the messages that this mailbox has lost
+ *       mail/.GUID-replaced/               those that a repair took from a copy, damaged or not
+ *       mail/.GUID-damaged/                those that it took from a home
  *
  * A deletion is a move into this namespace. So it fails where the namespace does not work, and
  * destroys nothing. Dovecot's plugin lazy_expunge is a second net: it catches whatever else an
@@ -23,6 +25,9 @@
 #define KEPT_PASSES 8u /* of kept_expire() in one retention */
 /* An empty file. Without it nothing is kept in the directory, and nothing is removed from it. */
 #define KEPT_MARK ".mailquorum"
+
+#define KEPT_REPLACED "-replaced"
+#define KEPT_DAMAGED  "-damaged"
 
 /* Makes the directories of s->user. out_directory: the first of them, open; may be NULL. */
 bool kept_prepare(struct doveadm_server *s, int *out_directory);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/text.h"
 #include "mailhost/base/mailbox_name.h"
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/kept.h"
@@ -13,11 +14,14 @@
 
 #define RUN(s, ...) doveadm_server_run(s, WORDS(__VA_ARGS__))
 #define PAGE        10000u /* messages in one answer of Dovecot */
+/* In a UID: the message lies in the second folder of its mailbox, KEPT_REPLACED. */
+#define UID_REPLACED 0x80000000u
 
 struct folder {
     struct folder_name name;
     struct uuid guid; /* of a kept folder: that of the mailbox whose mail it has */
     bool noted;       /* it is kept mail whose mailbox is known */
+    bool replaced;    /* by a repair */
     uint64_t messages;
 };
 
@@ -98,8 +102,9 @@ static bool list_messages(struct doveadm_server *s, const struct folder *f, stru
         while ((uid = doveadm_server_value(s)) != NULL &&
                (guid = doveadm_server_value(s)) != NULL &&
                (saved = doveadm_server_value(s)) != NULL) {
-            struct message m = {hash_of(guid), f, strtoull(saved, NULL, 10),
-                                (uint32_t)strtoul(uid, NULL, 10)};
+            struct message m = {
+                hash_of(guid), f, strtoull(saved, NULL, 10),
+                (uint32_t)strtoul(uid, NULL, 10) | (f->replaced ? UID_REPLACED : 0)};
             if (!append(s, out, &m, sizeof(m))) {
                 return false;
             }
@@ -139,6 +144,7 @@ static int compare_losses(const void *a, const void *b)
     const struct message *x = a, *y = b;
     int order = compare_ids(x, y);
     order = order != 0 ? order : compare_numbers(y->folder->noted, x->folder->noted);
+    order = order != 0 ? order : compare_numbers(x->folder->replaced, y->folder->replaced);
     order = order != 0 ? order : compare_numbers(x->saved_s, y->saved_s);
     order = order != 0 ? order
                        : compare_numbers(get_le32(x->folder->guid.bytes + 4),
@@ -193,6 +199,20 @@ static bool is_covered(struct doveadm_server *s, const struct dsync_order *o,
     return found && undelete_covers(&o->undelete, now.text);
 }
 
+/* false: the folder has damaged mail. */
+static bool take_name(struct folder *f)
+{
+    char guid[UUID_TEXT_SIZE];
+    const char *name = f->name.text + strlen(KEPT_PREFIX);
+    text_format(guid, sizeof(guid), "%.*s", UUID_TEXT_SIZE - 1, name);
+    const char *suffix = name + strlen(guid);
+    bool ours = uuid_parse(guid, &f->guid);
+    f->replaced = ours && strcmp(suffix, KEPT_REPLACED) == 0;
+    f->noted = f->replaced || (ours && suffix[0] == '\0');
+    f->guid = f->noted ? f->guid : hash_of(f->name.text);
+    return !ours || strcmp(suffix, KEPT_DAMAGED) != 0;
+}
+
 /* Dovecot has also kept the work folders of repairs, and all that was moved through them. At a home
  * that is all that has no noted mailbox, so it is left out there. */
 static bool list_kept(struct doveadm_server *s, const struct dsync_order *o, struct lists *l)
@@ -202,10 +222,8 @@ static bool list_kept(struct doveadm_server *s, const struct dsync_order *o, str
     }
     EACH(struct folder, f, l->folders)
     {
-        f->noted = is_kept(f) && uuid_parse(f->name.text + strlen(KEPT_PREFIX), &f->guid);
-        f->guid = f->noted ? f->guid : hash_of(f->name.text);
-        bool counts = f->noted || (is_kept(f) && o->task != DSYNC_UNDELETE_HERE);
-        if (counts && is_covered(s, o, f) && !list_messages(s, f, &l->messages)) {
+        if (is_kept(f) && take_name(f) && (f->noted || o->task != DSYNC_UNDELETE_HERE) &&
+            is_covered(s, o, f) && !list_messages(s, f, &l->messages)) {
             return false;
         }
     }
@@ -227,7 +245,7 @@ static bool lend_next(struct doveadm_server *s, const struct dsync_order *o, con
             continue;
         }
         if ((from != NULL && m->folder != from) || uids.n == UNDELETE_BATCH_MAX ||
-            !uid_set_add(&uids, m->uid)) {
+            !uid_set_add(&uids, m->uid & ~UID_REPLACED)) {
             break;
         }
         from = m->folder;
@@ -238,7 +256,7 @@ static bool lend_next(struct doveadm_server *s, const struct dsync_order *o, con
         return true;
     }
     at->guid = from->guid;
-    at->uidnext = uids.last;
+    at->uidnext = uids.last | (from->replaced ? UID_REPLACED : 0);
     name_origin(s, from, at);
     return RUN(s, "mailbox create", "--", work.text) &&
            RUN(s, "copy", "--", work.text, "mailbox", from->name.text, "uid", uids.text);

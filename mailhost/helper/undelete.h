@@ -5,8 +5,9 @@
  *   undelete_keep   at home: moves the messages that the user lacks to their folder
  *
  * A message may have been kept several times, for example from the INBOX and then from the Trash.
- * It comes back once, into the folder that lost it first. The kept mail itself stays as it is. So
- * each step may be interrupted anywhere, and then be repeated.
+ * It comes back once, into the folder that lost it first. A text that a repair took from a copy
+ * may be damaged, so it comes only if there is no other. One that it took from a home never comes.
+ * The kept mail itself stays as it is. So each step may be interrupted anywhere, and be repeated.
  *
  * false: s->end and s->why say what failed. */
 #ifndef MQ_MAILHOST_HELPER_UNDELETE_H

@@ -46,13 +46,13 @@ def assert_all_is_well(sites, ledger, *users):
 
 
 @pytest.mark.parametrize("run", RUNS)
-@pytest.mark.seconds(60)
+@pytest.mark.seconds(80)
 def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, shanghai, cluster,
                                                                ledger, seed, run):
     anna = ledger.client(ANNA)
     sites.start(ANNA, format=("maildir", "sdbox")[(seed + run) % 2], nodes=THREE_NODES,
                 feed={"copy.scrub_interval": "6s"})
-    anna.gets_mail_by_lmtp(at=beijing, count=20)
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=20)
     beijing.dovecot.adm(rf"flags add -u {ANNA} '\Seen Urgent' mailbox INBOX uid 1:5")
     sites.wait_until_equal(ANNA)
     eventually(cluster.says_all_mail_is_twice)
@@ -80,6 +80,14 @@ def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, s
     assert beijing.dovecot.number(ANNA, "messages") == 20
     assert len(beijing.dovecot.fetch(ANNA, "uid", "keyword Urgent seen")) == 5
     assert any(b".a dog" in file.read_bytes() for file in beijing.dovecot.kept_files(ANNA))
+
+    # Each store still keeps a damaged text, and undelete takes neither.
+    anna.deletes([letters[2], letters[4]], at=beijing)
+    sites.wait_until_equal(ANNA)
+    anna.deleting.clear()
+    cluster.change(f"undelete {ANNA} --since 1h", confirm=ANNA)
+    assert_all_is_well(sites, ledger, ANNA)
+    assert beijing.dovecot.number(ANNA, "messages") == 20
 
 
 @pytest.mark.seconds(60)
