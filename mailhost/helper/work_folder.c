@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/maildir.h"
+#include "mailhost/helper/reader.h"
 
 #define RUN(s, ...)   doveadm_server_run(s, WORDS(__VA_ARGS__))
 #define WORK_SCRIPTS  WORK_FOLDER "scripts" /* exists until a restored INBOX has its attributes */
@@ -299,57 +300,108 @@ bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, con
 
 /* ---- restore ---- */
 
-static int compare_hashes(const void *a, const void *b)
+struct listed {
+    XXH128_hash_t guid; /* first, for compare_guids() */
+    uint32_t uid;
+};
+
+static int compare_guids(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(XXH128_hash_t));
 }
 
-/* Appends the hash of each GUID in the folder. With `known` it instead collects the messages whose
- * hashes are in it. */
-static bool list_guids(struct doveadm_server *s, const char *name, struct buffer *hashes,
-                       struct uid_set *known)
+/* out: of struct listed, in the order of the UIDs. */
+static bool list_messages(struct doveadm_server *s, const char *name, struct uuid *out_guid,
+                          struct buffer *out)
 {
     const char *uid, *guid;
-    bool listed = true;
     struct folder_name its = status_of(s, "guid", name);
     uint64_t messages = count_of(s, "messages", name);
+    bool listed = messages == 0 || uuid_parse(its.text, out_guid);
     for (uint64_t first = 1; listed && first <= messages; first += LIST_PAGE) {
         struct folder_name from = joined(number(first).text, ":");
         listed = RUN(s, "fetch", "uid guid", "mailbox-guid", its.text,
                      joined(from.text, number(first + LIST_PAGE - 1).text).text);
         while (listed && (uid = doveadm_server_value(s)) != NULL &&
                (guid = doveadm_server_value(s)) != NULL) {
-            XXH128_hash_t hash = XXH3_128bits(guid, strlen(guid));
-            if (known == NULL) {
-                listed = buffer_append(hashes, &hash, sizeof(hash)) == OK;
-            } else if (bsearch(&hash, hashes->data, hashes->size / sizeof(hash), sizeof(hash),
-                               compare_hashes) != NULL) {
-                (void)uid_set_add(known, (uint32_t)strtoul(uid, NULL, 10));
-            }
+            struct listed m = {XXH3_128bits(guid, strlen(guid)), (uint32_t)strtoul(uid, NULL, 10)};
+            listed = buffer_append(out, &m, sizeof(m)) == OK;
         }
     }
     return listed;
 }
 
-/* A mailbox that has lost only its list of UIDs is a new one for Dovecot, with the old messages. */
-static bool drop_doubles(struct doveadm_server *s, const char *staged, const char *name,
-                         const char *guid)
+/* Some messages of the home's mailbox, and the restored ones with the same GUIDs. */
+struct doubles {
+    struct uuid mailbox, staged;
+    uint32_t uids[READER_MESSAGES_MAX], staged_uids[READER_MESSAGES_MAX], n;
+};
+
+static const struct read_message *find_readable(const struct reading *r, uint32_t uid)
 {
-    static struct uid_set doubles;
-    struct buffer hashes = {0};
-    bool done = list_guids(s, staged, &hashes, NULL);
-    if (hashes.size > 0) {
-        qsort(hashes.data, hashes.size / sizeof(XXH128_hash_t), sizeof(XXH128_hash_t),
-              compare_hashes);
+    for (const struct read_message *m = r->messages; m < r->messages + r->n; m++) {
+        if (m->uid == uid && m->readable) {
+            return m;
+        }
     }
-    for (bool more = hashes.size > 0; done && more;) {
-        memset(&doubles, 0, sizeof(doubles));
-        done = list_guids(s, name, &hashes, &doubles) &&
-               (doubles.n == 0 || RUN(s, "expunge", "mailbox-guid", guid, "uid", doubles.text));
-        more = doubles.size > UID_SET_BYTES_MAX / 2; /* the set may have been full */
+    return NULL;
+}
+
+static bool read_all(struct doveadm_server *s, const struct uuid *mailbox, const uint32_t *uids,
+                     uint32_t n, struct reading *out)
+{
+    char text[READER_MESSAGES_MAX * sizeof(",4294967295")];
+    for (size_t i = 0, at = 0; i < n; i++) {
+        at += (size_t)snprintf(text + at, sizeof(text) - at, ",%" PRIu32, uids[i]);
     }
-    buffer_deinit(&hashes);
-    return done;
+    return reader_read(s, mailbox, text + 1, out);
+}
+
+/* If two texts differ, both stay: the one from the copy may be the damaged one. */
+static bool drop_equal(struct doveadm_server *s, struct doubles *d)
+{
+    static struct reading own, staged;
+    static struct uid_set equal;
+    memset(&equal, 0, sizeof(equal));
+    if (!read_all(s, &d->mailbox, d->uids, d->n, &own) ||
+        !read_all(s, &d->staged, d->staged_uids, d->n, &staged)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < d->n; i++) {
+        const struct read_message *a = find_readable(&own, d->uids[i]),
+                                  *b = find_readable(&staged, d->staged_uids[i]);
+        if (b != NULL && (a == NULL || memcmp(a->hash, b->hash, sizeof(a->hash)) == 0)) {
+            (void)uid_set_add(&equal, d->uids[i]);
+        }
+    }
+    d->n = 0;
+    return equal.n == 0 ||
+           RUN(s, "expunge", "mailbox-guid", hex(&d->mailbox).text, "uid", equal.text);
+}
+
+/* A mailbox that has lost only its list of UIDs is a new one for Dovecot, with the old messages. */
+static bool drop_doubles(struct doveadm_server *s, const char *staged, const char *name)
+{
+    struct doubles d = {.n = 0};
+    struct buffer restored = {0}, own = {0};
+    bool done =
+        list_messages(s, staged, &d.staged, &restored) && list_messages(s, name, &d.mailbox, &own);
+    const size_t size = sizeof(struct listed), n = restored.size / size;
+    if (n > 0) {
+        qsort(restored.data, n, size, compare_guids);
+    }
+    for (size_t i = 0; done && n > 0 && i < own.size / size; i++) {
+        const struct listed *m = (const struct listed *)own.data + i,
+                            *twin = bsearch(m, restored.data, n, size, compare_guids);
+        if (twin != NULL) {
+            d.uids[d.n] = m->uid;
+            d.staged_uids[d.n++] = twin->uid;
+        }
+        done = d.n < READER_MESSAGES_MAX || drop_equal(s, &d);
+    }
+    buffer_deinit(&restored);
+    buffer_deinit(&own);
+    return done && (d.n == 0 || drop_equal(s, &d));
 }
 
 static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
@@ -369,7 +421,7 @@ static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, 
             return true;
         }
         if ((guid.text[0] == '\0' ||
-             ((i > 0 || drop_doubles(s, staged, name, guid.text)) &&
+             ((i > 0 || drop_doubles(s, staged, name)) &&
               RUN(s, "move", "--", staged, "mailbox-guid", guid.text, "all"))) &&
             replace(s, o, staged, name)) {
             return true;

@@ -185,3 +185,30 @@ def test_moves_do_not_cost_the_last_sound_text(sites, beijing, shanghai, cluster
                equals=3)
     cluster.change(f"repair {ANNA}", confirm=ANNA)
     assert_all_is_well(sites, ledger, ANNA)
+
+
+@pytest.mark.seconds(35)
+def test_a_restore_keeps_the_sound_text_of_the_home(sites, beijing, shanghai, cluster, ledger):
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES)
+    ledger.client(ANNA).gets_mail_by_lmtp(at=beijing, count=105)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+
+    # Nobody has found the damage in the copy when the home loses its list of UIDs.
+    flip_a_byte(file_of(shanghai, ANNA, 2))
+    beijing.feed.stop()
+    for file in (beijing.dovecot.home(ANNA) / "Maildir").glob("dovecot*"):
+        file.unlink()
+    beijing.feed.start()
+    eventually(cluster.severity, equals="red")
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: beijing.dovecot.number(ANNA, "messages"), equals=106)
+    assert ledger.lost(beijing) == []
+
+    # dsync takes one text for both messages, because they have one GUID. So the bad one must go.
+    eventually(lambda: "it is not known which one is right" in damage(cluster))
+    eventually(lambda: repairs.has_ended(cluster, ANNA))
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 2")
+    eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=105)
+    follow_advice(cluster, ANNA, "beijing")
+    assert_all_is_well(sites, ledger, ANNA)
