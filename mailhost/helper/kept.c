@@ -168,29 +168,14 @@ bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const cha
     return true;
 }
 
-static bool expunge_unreadable(struct doveadm_server *s, const char *guid, const struct reading *r)
-{
-    char uid[16], said[256];
-    bool done = true;
-    for (const struct read_message *x = r->messages; done && x < r->messages + r->n; x++) {
-        snprintf(uid, sizeof(uid), "%u", x->uid);
-        done = x->readable ||
-               doveadm_server_spawn(
-                   s, WORDS("expunge", "-u", s->user, "mailbox-guid", guid, "uid", uid),
-                   STDERR_FILENO, said, sizeof(said)) ||
-               doveadm_server_fail(s, DSYNC_FAILED, "cannot remove a damaged message: %s", said);
-    }
-    return done;
-}
-
 bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
 {
     struct dsync_mailbox box = o->mailbox, *m = &box;
     box.guid = box.source;
     mailbox_name_swap_separator(box.name, o->names.separator);
     static struct uid_set some;
-    static struct reading reading;
     char guid[UUID_TEXT_SIZE];
+    uint64_t dropped = 0;
     const char *value, *suffix = o->task == DSYNC_REPLACE_DAMAGED ? KEPT_DAMAGED : KEPT_REPLACED;
     bool done = uids[0] == '\0' || keep(s, m, suffix, uids);
     uuid_format(&m->guid, guid);
@@ -204,9 +189,8 @@ bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const c
             (void)uid_set_add(&some, (uint32_t)strtoul(value, NULL, 10));
         }
         done = some.n < READER_MESSAGES_MAX;
-        if (some.n > 0 &&
-            !(reader_read(s, &m->guid, some.text, &reading) &&
-              expunge_unreadable(s, guid, &reading) && keep(s, m, suffix, some.text))) {
+        if (some.n > 0 && !(reader_drop_unreadable(s, &m->guid, some.text, &dropped) &&
+                            keep(s, m, suffix, some.text))) {
             return false;
         }
     }

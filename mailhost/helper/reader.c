@@ -172,3 +172,22 @@ bool reader_read(struct doveadm_server *s, const struct uuid *mailbox, const cha
     }
     return answers;
 }
+
+bool reader_drop_unreadable(struct doveadm_server *s, const struct uuid *mailbox, const char *uids,
+                            uint64_t *dropped)
+{
+    static struct reading r;
+    char guid[UUID_TEXT_SIZE], uid[16], said[256];
+    bool done = reader_read(s, mailbox, uids, &r);
+    uuid_format(mailbox, guid);
+    for (const struct read_message *x = r.messages; done && x < r.messages + r.n; x++) {
+        snprintf(uid, sizeof(uid), "%u", x->uid);
+        *dropped += !x->readable;
+        done = x->readable ||
+               doveadm_server_spawn(
+                   s, WORDS("expunge", "-u", s->user, "mailbox-guid", guid, "uid", uid),
+                   STDERR_FILENO, said, sizeof(said)) ||
+               doveadm_server_fail(s, DSYNC_FAILED, "cannot remove a damaged message: %s", said);
+    }
+    return done;
+}

@@ -28,6 +28,10 @@ struct reading {
  * reason than a message. */
 bool reader_read(struct doveadm_server *s, const struct uuid *mailbox, const char *uids,
                  struct reading *out);
+/* Reads them, expunges those that cannot be read, and adds their number to *dropped. No net keeps
+ * these messages. */
+bool reader_drop_unreadable(struct doveadm_server *s, const struct uuid *mailbox, const char *uids,
+                            uint64_t *dropped);
 /* Pure. */
 uint64_t reader_flag(const char *flag, size_t size);
 

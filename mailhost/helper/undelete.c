@@ -10,6 +10,7 @@
 #include "mailhost/base/mailbox_name.h"
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/kept.h"
+#include "mailhost/helper/reader.h"
 #include "mailhost/helper/work_folder.h"
 
 #define RUN(s, ...) doveadm_server_run(s, WORDS(__VA_ARGS__))
@@ -231,8 +232,8 @@ static bool list_kept(struct doveadm_server *s, const struct dsync_order *o, str
     return true;
 }
 
-static bool lend_next(struct doveadm_server *s, const struct dsync_order *o, const struct lists *l,
-                      struct dsync_mailbox *at)
+static bool lend_batch(struct doveadm_server *s, const struct dsync_order *o, const struct lists *l,
+                       struct dsync_mailbox *at)
 {
     static struct uid_set uids;
     const struct folder *from = NULL;
@@ -260,6 +261,36 @@ static bool lend_next(struct doveadm_server *s, const struct dsync_order *o, con
     name_origin(s, from, at);
     return RUN(s, "mailbox create", "--", work.text) &&
            RUN(s, "copy", "--", work.text, "mailbox", from->name.text, "uid", uids.text);
+}
+
+/* One file that cannot be read would fail the run of the whole batch. The kept file stays. */
+static bool drop_unreadable(struct doveadm_server *s, const struct dsync_order *o,
+                            struct dsync_mailbox *at)
+{
+    struct uuid work;
+    char uids[48];
+    uint64_t dropped = 0;
+    bool done = RUN(s, "mailbox status", "--", "guid", work_folder_name(o, WORK_REJOIN).text);
+    const char *guid = doveadm_server_value(s) != NULL ? doveadm_server_value(s) : NULL;
+    done = done && guid != NULL && uuid_parse(guid, &work);
+    for (unsigned first = 1; done && first <= at->messages; first += READER_MESSAGES_MAX) {
+        snprintf(uids, sizeof(uids), "%u:%u", first, first + READER_MESSAGES_MAX - 1);
+        done = reader_drop_unreadable(s, &work, uids, &dropped);
+    }
+    at->messages -= dropped;
+    return done;
+}
+
+static bool lend_next(struct doveadm_server *s, const struct dsync_order *o, const struct lists *l,
+                      struct dsync_mailbox *at)
+{
+    bool done, found;
+    do {
+        done = lend_batch(s, o, l, at);
+        found = done && at->messages > 0;
+        done = found ? drop_unreadable(s, o, at) : done;
+    } while (done && found && at->messages == 0);
+    return done;
 }
 
 static bool free_lists(struct lists *l, bool result)

@@ -56,7 +56,7 @@ def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, s
     beijing.dovecot.adm(rf"flags add -u {ANNA} '\Seen Urgent' mailbox INBOX uid 1:5")
     sites.wait_until_equal(ANNA)
     eventually(cluster.says_all_mail_is_twice)
-    assert "All copied mail was read back at both sites" in cluster.screen("status")
+    eventually(lambda: "All copied mail was read back at both sites" in cluster.screen("status"))
 
     # Wrong flags need no operator.
     flags = beijing.dovecot.contents(ANNA)
@@ -81,7 +81,7 @@ def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, s
     assert len(beijing.dovecot.fetch(ANNA, "uid", "keyword Urgent seen")) == 5
     assert any(b".a dog" in file.read_bytes() for file in beijing.dovecot.kept_files(ANNA))
 
-    # Each store still keeps a damaged text, and undelete takes neither.
+    # Each store still keeps a damaged text, and the copy an unreadable one. undelete takes none.
     anna.deletes([letters[2], letters[4]], at=beijing)
     sites.wait_until_equal(ANNA)
     anna.deleting.clear()
