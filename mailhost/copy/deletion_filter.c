@@ -616,6 +616,7 @@ static enum status swap_guid(struct deletion_filter *b, struct dsync_item *item,
 static enum status on_home_item(struct deletion_filter *b, const struct dsync_item *item,
                                 struct buffer *out)
 {
+    b->finished |= item->kind == 'X';
     if (b->rules.way == MAIL_REFILL) { /* a text belongs to the item before it */
         b->drops = item->kind == ITEM_TEXT ? b->drops : item->kind == 'A';
         if (b->drops) {
@@ -656,6 +657,7 @@ static bool stays_in_copy(struct deletion_filter *b, const struct dsync_item *it
 static enum status on_copy_item(struct deletion_filter *b, struct dsync_item *item,
                                 struct buffer *out)
 {
+    b->finished |= item->kind == 'F';
     if (b->rules.way == MAIL_LOST && stays_in_copy(b, item)) {
         return OK;
     }

@@ -96,8 +96,9 @@ struct deletion_filter {
     enum deletion_filter_end end;
     char why[DELETION_FILTER_WHY_MAX]; /* a sentence without its full stop */
     struct uuid
-        wanted;   /* BUSY: the mailbox of the copy whose messages deletion_filter_fill() needs */
-    bool renamed; /* the copy renames a folder in this run, so another run must follow */
+        wanted;    /* BUSY: the mailbox of the copy whose messages deletion_filter_fill() needs */
+    bool renamed;  /* the copy renames a folder in this run, so another run must follow */
+    bool finished; /* the copy has done its part, or the home has ended the run */
 
     struct deletion_filter_rules rules;
     bool home_inbox, copy_inbox; /* MAIL_LOST: the folder is the INBOX there */

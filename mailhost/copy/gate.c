@@ -215,6 +215,14 @@ static void on_pruned(struct prune *p)
     session_over(s, p->end == MAIL_END_DONE && s->filter.renamed ? MAIL_END_AGAIN : p->end, p->why);
 }
 
+/* This Dovecot has left the run early. It tells the reason neither to the home nor to us. */
+static bool asks_why(struct gate_session *s)
+{
+    struct dsync *d = &s->relay.dsync;
+    return s->state == GATE_RUNS && d->end == DSYNC_OK && !s->filter.finished &&
+           dsync_start(d, DSYNC_WHY, s->user, NULL, NULL) == OK;
+}
+
 static void on_dsync_ended(struct dsync *d)
 {
     struct gate_session *s = session_of(d);
@@ -228,6 +236,10 @@ static void on_dsync_ended(struct dsync *d)
         ask_record(s);
     } else if (s->state == GATE_ENDS && s->end != MAIL_END_DONE) {
         session_over(s, s->end, s->why);
+    } else if (asks_why(s)) {
+        s->state = GATE_ENDS;
+    } else if (d->task == DSYNC_WHY) { /* without a logged error the home judges the run */
+        session_over(s, d->end == DSYNC_OK ? MAIL_END_DONE : MAIL_END_FAILED, d->why);
     } else if (d->end == DSYNC_NO_USER) {
         session_over(s, MAIL_END_NO_USER, d->why);
     } else if (d->end == DSYNC_SAME_STORAGE) {

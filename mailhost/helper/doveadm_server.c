@@ -21,6 +21,7 @@
 #define CONNECT_S       30 /* while Dovecot's queue of new connections is full */
 #define COMMAND_MAX     (DSYNC_STATE_MAX + 16384u)
 #define SPAWN_WORDS_MAX 16u
+#define PATH_SHOWN      44 /* bytes at the end of a path in an error; a screen has little room */
 #define HELLO           "VERSION\tdoveadm-server\t1\t0\n" /* minor 0: nothing is multiplexed */
 
 /* Inside a word Dovecot writes these bytes as \001 and a letter. */
@@ -33,6 +34,7 @@ bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const cha
     vsnprintf(s->why, sizeof(s->why), format, args);
     va_end(args);
     s->end = end;
+    s->logged = false;
     return false;
 }
 
@@ -133,6 +135,30 @@ bool doveadm_server_spawn(struct doveadm_server *s, const char *const *words, in
     return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
+/* A line is "TIME doveadm(USER)<PID><SESSION>: Error: TEXT", or has "Error: " before the prefix. */
+bool doveadm_server_log_is_clean(struct doveadm_server *s)
+{
+    char since[24], prefix[USER_NAME_MAX + sizeof(" doveadm()")];
+    snprintf(since, sizeof(since), "%llu", (unsigned long long)(s->sent_ms / 1000));
+    snprintf(prefix, sizeof(prefix), " doveadm(%s)", s->user);
+    s->answer_n = s->value_at = 0;
+    (void)doveadm_server_spawn(s, WORDS("log", "errors", "-s", since), STDOUT_FILENO, s->answer,
+                               sizeof(s->answer));
+    char *text = strstr(s->answer, prefix);
+    text = text != NULL ? strstr(text + strlen(prefix), ": ") : NULL;
+    if (text == NULL) {
+        return true;
+    }
+    text[strcspn(text, "\n")] = '\0';
+    text += strncmp(text, ": Error: ", strlen(": Error: ")) == 0 ? strlen(": Error: ") : 2;
+    const char *path = strstr(text, "(/"), *end = path != NULL ? strchr(path, ')') : NULL;
+    if (end != NULL && end - path > PATH_SHOWN + 4) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "%.*s(...%s", (int)(path - text), text,
+                                   end - PATH_SHOWN);
+    }
+    return doveadm_server_fail(s, DSYNC_FAILED, "%s", text);
+}
+
 static bool find_base(struct doveadm_server *s)
 {
     (void)doveadm_server_spawn(s, WORDS("config", "-h", "base_dir"), STDOUT_FILENO, s->base,
@@ -213,8 +239,9 @@ static bool lost(struct doveadm_server *s)
 {
     doveadm_server_disconnect(s);
     s->lost = true;
-    return doveadm_server_fail(s, DSYNC_FAILED,
-                               "Dovecot has closed the connection. Its log may say why");
+    doveadm_server_fail(s, DSYNC_FAILED, "Dovecot has closed the connection. Its log may say why");
+    s->logged = true;
+    return false;
 }
 
 bool doveadm_server_imitate(struct doveadm_server *s, int fd)
@@ -234,6 +261,7 @@ bool doveadm_server_send(struct doveadm_server *s, const char *const *words)
         return false;
     }
     s->answer_n = s->value_at = 0;
+    s->sent_ms = clock_wall_ms(&clock_system);
     for (const char *word = s->user; word != NULL; word = *words++) {
         line[n++] = '\t';
         for (; *word != '\0' && n < sizeof(line) - 4; word++) {
@@ -281,8 +309,10 @@ bool doveadm_server_receive(struct doveadm_server *s)
     if (strcmp(line, "-CHANGED") == 0 || strcmp(line, "-UNKNOWN") == 0) { /* 2.4 and 2.3 */
         return doveadm_server_fail(s, DSYNC_AGAIN, "mailboxes have changed during the run");
     }
-    return doveadm_server_fail(s, DSYNC_FAILED, "Dovecot ended the run with %s. Its log says why",
-                               line + 1);
+    doveadm_server_fail(s, DSYNC_FAILED, "Dovecot ended the run with %s. Its log says why",
+                        line + 1);
+    s->logged = true;
+    return false;
 }
 
 bool doveadm_server_run(struct doveadm_server *s, const char *const *words)

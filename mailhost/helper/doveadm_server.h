@@ -32,6 +32,8 @@ struct doveadm_server {
     char base[FEED_PATH_MAX]; /* Dovecot's base_dir; empty: not known, or nothing listens there */
     enum dsync_end end;
     char why[DSYNC_WHY_MAX];
+    bool logged;      /* Dovecot has told the reason only to its log */
+    uint64_t sent_ms; /* wall clock; of the last command */
     size_t answer_n, value_at;
     char answer[ANSWER_MAX + 1];
 };
@@ -59,6 +61,9 @@ bool doveadm_server_keeps(struct doveadm_server *s);
 /* Fails if Dovecot resolves the user's name to another one. */
 bool doveadm_server_owns_name(struct doveadm_server *s);
 bool doveadm_server_account(struct doveadm_server *s, struct doveadm_account *out);
+/* Fails with the first error that Dovecot has logged for this user since the last command. true:
+ * it has logged none, and `end` and `why` stay. It starts a program. */
+bool doveadm_server_log_is_clean(struct doveadm_server *s);
 /* Sets `end` and `why`. Returns false. */
 bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -25,6 +25,7 @@ enum dsync_task {
     DSYNC_REFILL,  /* the copy takes that in a work folder with the GUID `staged` */
     /* No runs: */
     DSYNC_CONNECT, /* connects to Dovecot. It has no answer */
+    DSYNC_WHY,     /* fails with the error that Dovecot has logged in the last run, if any */
     DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
     DSYNC_PROBE,   /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
     /* No runs. The text of DSYNC_OK has these values (doveadm_value): */

@@ -273,6 +273,8 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
             return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
         case DSYNC_CHANGES:
             return fetch_changes(s, &o->mailbox);
+        case DSYNC_WHY:
+            return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
             return work_folder_raise(s, o, o->mailbox.name);
         case DSYNC_PROBE:
@@ -328,9 +330,13 @@ static void work(struct worker *w)
         order_valid(&order.o, order.text, text_n) && feed_config_follows(s->config, order.o.user)
             ? carry_out(w, &order.o, order.text)
             : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
+    bool looks = order.o.task == DSYNC_LIST || order.o.task == DSYNC_CHANGES;
+    if (!done && s->logged && !looks) { /* a look that fails is made again in the slow way */
+        (void)doveadm_server_log_is_clean(s);
+    }
     if (!done) {
         say(w, s->end, s->why, strlen(s->why), -1);
-    } else if (order.o.task == DSYNC_LIST || order.o.task == DSYNC_CHANGES) {
+    } else if (looks) {
         bool fits = s->answer_n <= DSYNC_STATE_MAX;
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
     } else if (order.o.task == DSYNC_UNDELETE_LEND) {
