@@ -89,6 +89,7 @@ bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
         return false;
     }
     mark(f, u, COPY_CHANGED);
+    u->delivered = true;
     visit_quickly(f, u);
     return true;
 }

@@ -301,14 +301,22 @@ static enum status check_room(struct apply *a, const struct page *p)
     return a->rows->failed;
 }
 
-static enum status check_conflicts(struct apply *a, const struct page *p)
+/* The store has given a UID to a second message, so it went back to a snapshot. With a partner its
+ * new mail must be copied, and its old mail must come back. The record takes a full comparison for
+ * that: the copy then has other messages under these UIDs, and a repair brings them home. */
+static enum status check_conflicts(struct apply *a, struct page *p)
 {
     const struct generation *g = p->leads ? target_of(p) : NULL;
     uint16_t own = p->cursor == NULL ? 0 : (uint16_t)(1u << p->cursor->slot);
     for (size_t i = 0; g != NULL && i < p->c->n_messages; i++) {
-        if (apply_message_conflicts(a, g, own, p->c->messages[i])) {
+        if (!apply_message_conflicts(a, g, own, p->c->messages[i])) {
+            continue;
+        }
+        if (!p->c->reads_back || g != &p->m->current) {
             return refuse_page(a, p, REFUSAL_UID_REUSED);
         }
+        p->hold = true;
+        return p->full ? OK : refuse_page(a, p, REFUSAL_COMPARE_FIRST);
     }
     return a->rows->failed;
 }

@@ -613,14 +613,14 @@ static void take_vanished(struct cursor *c, struct imap_response *r)
     c->bad = c->bad || s != STATUS_NOT_FOUND;
 }
 
-/* `* ESEARCH (TAG "m7") UID MIN 12 MODSEQ 9`, or without MIN when nothing was found. */
+/* `* ESEARCH (TAG "m7") UID MIN 12 MODSEQ 9`, with MAX, or with neither if nothing was found. */
 static void take_esearch(struct cursor *c, struct imap_response *r)
 {
     expect(c, ' ');
     skip_value(c);
     while (accept(c, ' ')) {
         struct bytes w = word(c);
-        if (imap_bytes_is(w, "MIN")) {
+        if (imap_bytes_is(w, "MIN") || imap_bytes_is(w, "MAX")) {
             expect(c, ' ');
             r->number = (uint32_t)number(c, UINT32_MAX);
         }

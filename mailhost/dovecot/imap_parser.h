@@ -38,7 +38,7 @@ enum imap_kind {
     IMAP_NAMESPACE, /* namespaces */
     IMAP_EXISTS,    /* number */
     IMAP_EXPUNGE,   /* number */
-    IMAP_ESEARCH,   /* number = the lowest UID that was found; 0: none */
+    IMAP_ESEARCH,   /* number = the UID behind MIN or MAX; 0: none was found */
     IMAP_TOO_LONG,  /* text = the first bytes */
 };
 

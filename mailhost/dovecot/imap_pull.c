@@ -114,7 +114,14 @@ static void send_examine(struct imap_pull *p)
     p->uidvalidity = p->uidnext = p->exists = 0;
     p->highestmodseq = 0;
     p->hole = p->moved = false;
+    p->anchor = 0;
     command(p, "EXAMINE %s", quoted);
+}
+
+/* The first UID that is fetched whatever its MODSEQ is; 0: none. */
+static uint32_t unconditional_uid(const struct imap_pull *p)
+{
+    return p->anchor >= p->position ? p->anchor : p->plan.new_uid;
 }
 
 /* Only UIDs below the UIDNEXT of EXAMINE count, because the cursor will have that. The next pull
@@ -123,7 +130,7 @@ static void send_fetch_new(struct imap_pull *p)
 {
     p->state = PULL_FETCH_NEW;
     p->sequence = 0;
-    command(p, "UID FETCH %u:%u (" FETCH_ITEMS ")", p->plan.new_uid, p->uidnext - 1);
+    command(p, "UID FETCH %u:%u (" FETCH_ITEMS ")", unconditional_uid(p), p->uidnext - 1);
 }
 
 static void send_fetch(struct imap_pull *p)
@@ -395,7 +402,7 @@ static enum pull_event take_fetch_line(struct imap_pull *p, struct imap_response
     }
     p->sequence = r->number;
     uint32_t n = p->page.messages_n;
-    uint32_t lowest = p->state == PULL_FETCH_NEW ? p->plan.new_uid : p->position;
+    uint32_t lowest = p->state == PULL_FETCH_NEW ? unconditional_uid(p) : p->position;
     if (f->uid < lowest || (n > 0 && f->uid <= p->page.messages[n - 1].uid)) {
         return PULL_MORE; /* n:* names the last message even when its UID is lower */
     }
@@ -444,7 +451,7 @@ static enum pull_event fetch_ended(struct imap_pull *p, struct imap_response *r)
     if (p->state == PULL_FETCH_SIZELESS) {
         return sizeless_ended(p);
     }
-    if (p->state == PULL_FETCH && p->plan.new_uid > 0) {
+    if (p->state == PULL_FETCH && unconditional_uid(p) > 0) {
         send_fetch_new(p);
         return PULL_MORE;
     }
@@ -488,6 +495,9 @@ static enum pull_event examine_ended(struct imap_pull *p, struct imap_response *
     }
     if (p->cursor.sizeless > 0) {
         send_find(p);
+    } else if (p->cursor.anchors && p->plan.from_modseq != 0 && p->cursor.uidnext > 1) {
+        p->state = PULL_ANCHOR;
+        command(p, "UID SEARCH RETURN (MAX) UID 1:%u", p->cursor.uidnext - 1);
     } else {
         send_fetch(p);
     }
@@ -576,11 +586,12 @@ static enum pull_event tagged(struct imap_pull *p, struct imap_response *r)
             return PULL_READY;
         case PULL_EXAMINE:
             return examine_ended(p, r);
+        case PULL_ANCHOR:
         case PULL_FIND:
             if (r->condition != IMAP_OK) {
                 return done(p, STATUS_IO, "UID SEARCH was refused", r->text);
             }
-            send_fetch_sizeless(p);
+            (p->state == PULL_FIND ? send_fetch_sizeless : send_fetch)(p);
             return PULL_MORE;
         case PULL_FETCH:
         case PULL_FETCH_NEW:
@@ -698,6 +709,9 @@ static enum pull_event advance(struct imap_pull *p, struct imap_response *r)
             return PULL_MORE;
         case IMAP_ESEARCH:
             p->sizeless_first = p->state == PULL_FIND ? r->number : p->sizeless_first;
+            if (p->state == PULL_ANCHOR && r->number < p->cursor.uidnext) {
+                p->anchor = r->number;
+            }
             return PULL_MORE;
         case IMAP_VANISHED:
             return fetching(p) ? take_vanished_line(p, r) : PULL_MORE;

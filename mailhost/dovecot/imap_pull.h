@@ -11,6 +11,10 @@
  * from the cursor's UIDNEXT on, without CHANGEDSINCE: a server that lost its index log gives
  * MODSEQs out again, and new mail may then have old ones.
  *
+ * A mailbox may go back to a snapshot, and take new mail between two looks. No number shows that.
+ * So the second command also fetches the *anchor*: the last message below the cursor's UIDNEXT. If
+ * the cluster has the same GUID under its UID, then all messages before it are the old ones, too.
+ *
  * imap_pull_plan() decides between "since" and "everything". Everything is compared after a new
  * UIDVALIDITY, a HIGHESTMODSEQ or UIDNEXT below the cursor, a HIGHESTMODSEQ that stood still while
  * UIDNEXT grew, or the cluster's RESYNC. An unfinished range goes on where it stopped. `to` is the
@@ -48,7 +52,8 @@ struct pull_cursor {
     bool in_progress; /* from, to, next_uid: an unfinished range */
     uint64_t from_modseq, to_modseq;
     uint32_t next_uid;
-    bool resync; /* the cluster asked for a full comparison, or counts otherwise */
+    bool resync;  /* the cluster asked for a full comparison, or counts otherwise */
+    bool anchors; /* a change is reported with the anchor */
     /* From the first message on, so many UIDs are read without their sizes; 0: none. */
     uint32_t sizeless;
     bool index_only; /* also without their dates and GUIDs, which dbox keeps in the file */
@@ -107,6 +112,7 @@ enum pull_state {
     PULL_LIST,
     PULL_IDLE,
     PULL_EXAMINE,
+    PULL_ANCHOR,
     PULL_FETCH,
     PULL_FETCH_NEW,
     PULL_FIND,           /* the first message that `sizeless` is about */
@@ -138,6 +144,7 @@ struct imap_pull {
     bool finished;     /* that page was the last */
     bool more;         /* of this session, not of the mailbox */
     bool full_instead; /* too many ranges: examine again for a full comparison */
+    uint32_t anchor;   /* its UID; 0: there is none */
     uint32_t position; /* UIDs below it are in pages that were handed out */
     uint32_t sequence; /* of the last whole FETCH line */
     uint32_t sizeless_first, sizeless_last; /* UIDs that were read without their sizes; 0: none */

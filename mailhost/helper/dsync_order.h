@@ -29,8 +29,9 @@ enum dsync_task {
     DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
     DSYNC_PROBE,   /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
     /* No runs. The text of DSYNC_OK has these values (doveadm_value): */
-    DSYNC_LIST,    /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */
-    DSYNC_CHANGES, /* messages in `guid` from `modseq` on: UID, GUID, MODSEQ, flags, date, size */
+    DSYNC_LIST, /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */
+    /* The messages in `guid` from `modseq` on, and the one with the sequence number `messages`: */
+    DSYNC_CHANGES, /* UID, GUID, MODSEQ, flags, date, size */
     /* No runs (work_folder.h). The text has UIDs, as IMAP writes them: */
     DSYNC_LEND,
     DSYNC_KEEP,

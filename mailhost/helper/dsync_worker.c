@@ -204,12 +204,13 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
 
 static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *m)
 {
-    char guid[UUID_TEXT_SIZE], modseq[24];
+    char guid[UUID_TEXT_SIZE], modseq[24], anchor[24];
     uuid_format(&m->guid, guid);
     snprintf(modseq, sizeof(modseq), "%llu", (unsigned long long)m->modseq);
+    snprintf(anchor, sizeof(anchor), "%llu", (unsigned long long)m->messages + (m->messages == 0));
     return doveadm_server_run(
         s, WORDS("fetch", "uid guid modseq flags date.received.unixtime size.virtual",
-                 "mailbox-guid", guid, "modseq", modseq));
+                 "mailbox-guid", guid, "(", "modseq", modseq, "OR", anchor, ")"));
 }
 
 /* doveadm takes no empty list. */

@@ -115,6 +115,7 @@ struct feed_user {
      * report. 0: it has no mailbox. */
     uint64_t listed, listed_copied;
     bool expects_mail; /* its next visit is a quick one */
+    bool delivered;    /* a hint has said so since its last visit began */
     bool copier_looks; /* the copier has asked for it, and expects no mail */
     unsigned misled;   /* such visits in a row that found nothing */
     struct copy_user copy;

@@ -696,6 +696,7 @@ void visit_advance(struct visit *v)
             forget_boxes(v);
             imap_pull_deinit(&v->pull);
             v->digest = 0;
+            v->only_anchors = false;
             listing_start(v);
             break;
         case VISIT_LISTING:
@@ -731,7 +732,8 @@ void visit_start(struct visit *v, struct visit_world *world, struct feed_user *u
     v->end = VISIT_FAILED;
     v->child.silent = child_silent;
     v->subscriptions_wanted = user->subscriptions_changed;
-    user->subscriptions_changed = false;
+    v->delivered = user->delivered;
+    user->subscriptions_changed = user->delivered = false;
     visit_ask_init(v);
     world->counters->visits++;
     v->step = VISIT_CURSORS;

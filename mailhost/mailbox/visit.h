@@ -125,6 +125,8 @@ struct visit {
     uint64_t cpu_us;     /* of its children */
     bool first;          /* the cluster's cursors were not known before */
     bool reported;       /* something that the cluster did not have */
+    bool delivered;      /* a hint has announced mail */
+    bool only_anchors;   /* its report tells no change (visit_quick.c) */
     bool homeless;       /* the record has mail of the user, and no home */
     bool gained, shrunk; /* messages or mailboxes have come, or gone, since the last report */
     struct uuid query_after;

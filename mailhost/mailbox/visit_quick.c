@@ -2,7 +2,11 @@
  * on Dovecot's socket replace two programs, and cost a tenth of them.
  *
  * It reports only if the numbers prove that nothing was deleted or renamed. In every other case,
- * and after any failure, the visit goes on with its listing. */
+ * and after any failure, the visit goes on with its listing.
+ *
+ * The report has the anchor (imap_pull.h). A mailbox that went back to a snapshot may have its old
+ * numbers again after a delivery. So a delivery that has changed no number reports the anchor of
+ * the INBOX. */
 #include "mailhost/mailbox/visit_internal.h"
 
 #include <stdlib.h>
@@ -62,6 +66,7 @@ static bool has_only_grown(struct visit *v, const struct visit_box *b)
 static bool take_boxes(struct visit *v, struct buffer *answer)
 {
     uint32_t known = 0, differ = 0;
+    bool inbox_due = false;
     read_boxes(v, answer);
     for (uint32_t i = 0; i < v->user->mailboxes_n; i++) {
         known += v->user->mailboxes[i].present;
@@ -72,12 +77,15 @@ static bool take_boxes(struct visit *v, struct buffer *answer)
         if (visit_box_differs(v, b)) {
             v->box_at = i;
             differ++;
+        } else if (differ == 0 && v->delivered && b->had > 0 && strcmp(b->name, "INBOX") == 0) {
+            v->box_at = i;
+            inbox_due = true;
         }
     }
     if (v->listing_status != OK || known != v->boxes_n || differ > 1) {
         return false;
     }
-    if (differ == 0) {
+    if (differ == 0 && !inbox_due) {
         visit_reported(v);
         return true;
     }
@@ -85,7 +93,9 @@ static bool take_boxes(struct visit *v, struct buffer *answer)
     if (!has_only_grown(v, b)) {
         return false;
     }
+    v->only_anchors = differ == 0;
     struct dsync_mailbox since = {.guid = b->guid,
+                                  .messages = b->had,
                                   .modseq = feed_user_find(v->user, &b->guid)->cursor.modseq + 1};
     return dsync_start(v->dovecot, DSYNC_CHANGES, v->user->name, &since, NULL) == OK;
 }

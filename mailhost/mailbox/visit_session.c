@@ -221,7 +221,7 @@ static void count_full_compare(struct visit *v)
 void visit_slice_applied(struct visit *v, const struct report_place *place)
 {
     const struct pull_page *page = &v->pull.page;
-    v->reported = true;
+    v->reported |= !v->only_anchors;
     count_full_compare(v);
     uint32_t next_uid = place->next_uid != 0 ? place->next_uid : v->slice.last_uid + 1;
     if (move_cursor(v, place, next_uid) != OK) {
@@ -330,6 +330,7 @@ static void next_box(struct visit *v)
         const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
         struct pull_cursor cursor = m != NULL ? m->cursor : (struct pull_cursor){0};
         b->visited = true;
+        cursor.anchors = !uuid_equal(&v->user->sizeless_at, &b->guid); /* it may be unreadable */
         if (v->user->sizeless_due && uuid_equal(&v->user->sizeless_at, &b->guid)) {
             v->user->sizeless_due = false;
             cursor.sizeless = v->user->sizeless;

@@ -1,6 +1,9 @@
 """An accident at the home does not reach the copy, and the copy takes over from a lost site."""
 import pytest
 
+from lib import repairs
+from lib.cluster import THREE_NODES
+from lib.lab import run
 from lib.wait import eventually
 
 ANNA, LI = "anna@beijing.test", "li@shanghai.test"
@@ -41,6 +44,46 @@ def test_a_store_that_is_not_mounted_empties_no_copy(sites, beijing, shanghai, c
     shanghai.dovecot.deliver(LI)
     sites.wait_until_equal(LI)
     assert beijing.dovecot.number(LI, "messages") == 21
+
+
+@pytest.mark.parametrize("new, feed", [
+    pytest.param(new, feed, marks=[] if (new, feed) == (2, "is slow") else pytest.mark.full_only)
+    for new in (1, 2, 3) for feed in ("is slow", "is off", "runs")])
+@pytest.mark.seconds(80)
+def test_new_mail_hides_no_home_that_went_back_to_a_snapshot(sites, beijing, shanghai, cluster,
+                                                             ledger, lab, new, feed):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
+    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    sites.wait_until_equal(ANNA)
+    eventually(lambda: run("cp", "-aT", beijing.dovecot.home(ANNA), lab.dir / "snapshot"))
+    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+
+    # The new messages get the UIDs of those that only the copy still has.
+    beijing.feed.stop() if feed == "is off" else beijing.feed.freeze()
+    beijing.dovecot.replace_home(ANNA, lab.dir / "snapshot")
+    if feed == "runs":
+        beijing.feed.thaw()
+        eventually(cluster.held_users, equals={ANNA})
+    anna.gets_mail_by_lmtp(at=beijing, count=new)
+    beijing.feed.start() if feed == "is off" else beijing.feed.thaw()
+    eventually(lambda: "clusterctl repair" in cluster.screen("status"), seconds=90)
+
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    repairs.assert_a_clean_end(sites, ANNA)
+    assert ledger.lost(beijing) == ledger.lost(shanghai) == []
+    eventually(cluster.says_all_mail_is_twice)
+
+    # Mail programs have seen other messages under these UIDs, so they must load all again.
+    uidvalidity = beijing.dovecot.number(ANNA, "uidvalidity") + 100
+    beijing.dovecot.adm(f"mailbox update --uid-validity {uidvalidity} -u {ANNA} INBOX")
+    eventually(lambda: not cluster.says_all_mail_is_twice())
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    repairs.assert_a_clean_end(sites, ANNA)
+    assert ledger.lost(beijing) == ledger.lost(shanghai) == []
+    eventually(cluster.says_all_mail_is_twice)
 
 
 @pytest.mark.seconds(45)

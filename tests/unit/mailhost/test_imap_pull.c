@@ -139,6 +139,28 @@ static void new_uids_are_read_whatever_their_modseq(void)
     close_session();
 }
 
+/* The mailbox may have gone back to a snapshot, and UID 5 may be another message by now. */
+static void a_change_comes_with_the_last_old_message(void)
+{
+    struct pull_cursor c = {.uidvalidity = 77, .uidnext = 7, .modseq = 42, .anchors = true};
+    for (unsigned changed = 0; changed < 2; changed++) {
+        open_session();
+        examine(&c, 3, 8, 56);
+        sent("m5 UID SEARCH RETURN (MAX) UID 1:6\r\n");
+        CHECK_EQ(feed("* ESEARCH (TAG \"m5\") UID MAX 5\r\nm5 OK done\r\n"), PULL_MORE);
+        imap_pull_written(&pull, imap_pull_output(&pull).size);
+        CHECK_EQ(feed(changed ? row(2, 5, 50) : ""), PULL_MORE);
+        CHECK_EQ(feed("m6 OK done\r\n"), PULL_MORE);
+        sent("m7 UID FETCH 5:7 (UID FLAGS MODSEQ INTERNALDATE RFC822.SIZE X-GUID)\r\n");
+        CHECK_EQ(feed(row(2, 5, changed ? 50 : 40)), PULL_MORE);
+        CHECK_EQ(feed(row(3, 7, 56)), PULL_MORE);
+        CHECK_EQ(feed("m7 OK done\r\n"), PULL_PAGE);
+        CHECK_EQ(pull.page.messages_n, 2);
+        CHECK_EQ(pull.page.messages[0].uid, 5);
+        close_session();
+    }
+}
+
 /* ---- messages that the server cannot read ---- */
 
 static const char *row_without_size(unsigned sequence, unsigned uid)
@@ -533,6 +555,7 @@ CHECK_MAIN
     RUN(a_mailbox_never_seen_is_read_whole);
     RUN(changes_since_the_cursor_come_with_what_vanished);
     RUN(new_uids_are_read_whatever_their_modseq);
+    RUN(a_change_comes_with_the_last_old_message);
     RUN(what_came_before_an_unreadable_message_is_a_page);
     RUN(any_other_end_of_a_session_names_no_message);
     RUN(an_unreadable_message_is_read_without_its_size);
