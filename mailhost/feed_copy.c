@@ -169,8 +169,10 @@ static void look(struct copier *c, struct copy_user *copy)
 static void read_mail(struct copier *c, struct copy_user *copy)
 {
     struct feed *f = c->arg;
-    readback_now(&f->readback, container_of(copy, struct feed_user, copy),
-                 copy->repair.kind != REPAIR_NONE);
+    uint64_t before_ms = copy->repair.kind == REPAIR_NONE           ? 1
+                         : copy->failures == SCHEDULE_READ_FAILURES ? UINT64_MAX
+                                                                    : copy->repair.ordered_ms;
+    readback_now(&f->readback, container_of(copy, struct feed_user, copy), before_ms);
 }
 
 static void on_unreadable(struct readback *r, struct feed_user *u)
@@ -198,7 +200,7 @@ static void on_copied(struct gate *g, const char *user, enum gate_change change)
         feed_enqueue(f, u, 0);
         readback_again(&f->readback, u);
     } else if (u != NULL && change == GATE_NOT_SENT) {
-        readback_now(&f->readback, u, true);
+        readback_now(&f->readback, u, UINT64_MAX);
     } else if (u != NULL) {
         visit_quickly(f, u);
     }

@@ -507,15 +507,16 @@ static void change_rows(struct apply *a, struct page *p)
         hold = apply_deleted_count(a, p->c->user, p->store, p->lost, hold);
     }
     for (uint32_t i = 0; i < p->removal_count; i++) {
-        /* Dovecot moves a damaged message without reading it. The sound one must outlive that. */
-        bool holds =
-            hold || (counts && !p->repairs && p->cursor->damaged > 0 &&
-                     apply_message_sound_elsewhere(a, p->g, p->removals[i], p->cursor->slot));
+        /* Dovecot moves a damaged message without reading it. The sound one must outlive that. A
+         * repair removes damaged messages, too. They are only absent then, and it compares them. */
+        bool spared = counts && p->cursor->damaged > 0 &&
+                      apply_message_sound_elsewhere(a, p->g, p->removals[i], p->cursor->slot);
+        bool holds = hold || (spared && !p->repairs);
         if (holds) {
             apply_held_begin(a, p->m, p->store);
         }
         apply_message_unmark(a, p->m, p->g, p->removals[i], p->cursor->slot,
-                             p->leads && !p->new_home, holds);
+                             p->leads && !p->new_home && (holds || !spared), holds);
         if (p->repairs && !p->leads) { /* the home has this held message again, with a new UID */
             apply_message_release(a, p->m, p->removals[i]);
         }
@@ -734,7 +735,7 @@ static enum status delete_mailbox(struct apply *a, struct page *p)
             (p->home == 0 || p->home == p->store)) {
             struct deleted lost = apply_deleted_mailbox(a, p->m, p->cursor);
             hold = apply_deleted_count(a, p->c->user, p->store, lost, hold);
-            hold |= p->cursor->damaged > 0 && !p->repairs && live_cursors(p->m) > 1;
+            hold |= p->cursor->damaged > 0 && live_cursors(p->m) > 1;
         }
         p->m = apply_mailbox_lost(a, p->m, p->cursor, p->c->user, hold);
         p->cursor = NULL;

@@ -411,6 +411,10 @@ static void on_stranded(struct stranded *x, enum status status)
             case REPAIR_REFILL:
                 open_dovecot(s, MAIL_REFILL);
                 break;
+            case REPAIR_SCRUB:
+                session_over(s, MAIL_END_FAILED,
+                             "the home still reads its mail, before that replaces the copy's");
+                break;
             case REPAIR_DROP:
                 move_messages(s, DSYNC_REPLACE, x->surplus.text);
                 break;

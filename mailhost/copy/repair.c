@@ -89,6 +89,13 @@ static bool undeletes(const struct repair_progress *p)
     return p->undelete.since_ms != 0;
 }
 
+/* The home has deleted the folder, and the copy has given up all that the home had there. */
+static bool has_only_stranded(const Mq__Mailbox *m, const Mq__StoreCursor *copy)
+{
+    return m->n_stores == 1 && m->messages > 0 && copy->deleted == 0 &&
+           strcmp(m->name, "INBOX") != 0;
+}
+
 /* The step FOLDERS also finishes a restored INBOX, and raises a UIDNEXT below the copy's. */
 static bool has_work(const struct repair_scan *s, const struct repair_progress *p,
                      const Mq__Mailbox *m, const Mq__StoreCursor *home, const Mq__StoreCursor *copy)
@@ -98,7 +105,8 @@ static bool has_work(const struct repair_scan *s, const struct repair_progress *
                (p->step == REPAIR_FOLDERS || home != NULL);
     }
     if (p->step == REPAIR_FOLDERS) {
-        return p->kind != REPAIR_SEED && copy != NULL && m->deleted_ms == 0 &&
+        return p->kind != REPAIR_SEED && copy != NULL &&
+               (m->deleted_ms == 0 || has_only_stranded(m, copy)) &&
                (s->lacks_folders || home == NULL || m->held_messages > 0 ||
                 home->uidnext < copy->uidnext || strcmp(m->name, "INBOX") == 0);
     }
@@ -133,6 +141,8 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
         s->discards = p->kind == REPAIR_SEED && copy != NULL && copy->diverged == 0 &&
                       home != NULL && home->damaged == 0;
         s->unusable = copy == NULL || copy->uidvalidity != m->uidvalidity;
+        s->unscrubbed = !s->unusable && p->kind != REPAIR_SEED && home != NULL &&
+                        home->scrubbed_ms < p->ordered_ms;
     }
 }
 
@@ -193,6 +203,9 @@ enum repair_work repair_judge(const struct repair_scan *s, struct repair_compari
     }
     if (!undeletes(p) && !c.gap && !s->unusable && c.surplus && p->step == REPAIR_TIDY) {
         return REPAIR_DROP;
+    }
+    if (!undeletes(p) && c.gap && s->unscrubbed) {
+        return REPAIR_SCRUB;
     }
     p->after = s->mailbox.guid;
     return !undeletes(p) && (c.gap || s->unusable) ? REPAIR_REFILL : REPAIR_NEXT;

@@ -6,8 +6,8 @@
  *   MESSAGES  The gate compares mailboxes with the record (stranded.h). Messages that only the copy
  *             has go to the home; a seed gives them up. dsync cannot put a message between two
  *             others, so a mailbox of the copy with such a gap is *refilled*: the home sends all of
- *             it into a work folder, which then takes its place. Then one run to the copy compares
- *             everything.
+ *             it into a work folder, which then takes its place. The home scrubs its mail before,
+ *             so that no damage replaces a sound text. Then one run to the copy compares all.
  *   KEPT      Only for `clusterctl undelete`, which refills nothing: kept mail goes to the home
  *             (mailhost/helper/undelete.h).
  *   TIDY      The home may have lost mail meanwhile, so its feed reports the user first. The gate
@@ -58,6 +58,7 @@ struct repair_scan {
     uint64_t copy_holds;          /* with held messages: how many messages the record has there */
     bool discards;                /* it is an image of the home, and has taken no mail of its own */
     bool unusable;                /* the copy must start this mailbox again in any case */
+    bool unscrubbed;              /* the home has not read the mailbox since the order */
     bool stray_deleted;           /* the home has reported that `stray` is gone */
     struct dsync_mailbox inbox, stray; /* of the home; another INBOX, which only the copy has */
 };
@@ -83,7 +84,8 @@ enum repair_work {
     REPAIR_LEND,    /* the stranded messages go home */
     REPAIR_DISCARD, /* the copy gives them up */
     REPAIR_REFILL,
-    REPAIR_DROP /* the copy gives up its surplus */
+    REPAIR_SCRUB, /* the run fails, and the home reads its mail (struct schedule_step) */
+    REPAIR_DROP   /* the copy gives up its surplus */
 };
 /* After REPAIR_COMPARE. Moves p as repair_plan() does. */
 enum repair_work repair_judge(const struct repair_scan *s, struct repair_comparison c,

@@ -230,7 +230,9 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
                                       has_mail ? SCHEDULE_PATIENCE_MAIL_MS : UINT32_MAX);
     u->again = false;
     wait_until(s, u, u->rest_until_ms, now_ms);
-    struct schedule_step step = {.read = r->began && r->end == MAIL_END_FAILED && u->failures == 2,
+    bool reads =
+        r->repair.kind != REPAIR_NONE || (r->began && u->failures == SCHEDULE_READ_FAILURES);
+    struct schedule_step step = {.read = reads && r->end == MAIL_END_FAILED,
                                  .problem = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u)
                                                 ? PROBLEM_BEGINS
                                                 : PROBLEM_STAYS,

@@ -47,6 +47,7 @@
 #define SCHEDULE_HELD_MS          3000u  /* between the checks of a user with held deletions */
 #define SCHEDULE_STATES_BYTES_MAX (32u * 1024u * 1024u) /* of all users; one without compares all */
 #define SCHEDULE_REPEATS_MAX      4u /* in a row: the copy may be unable to take a folder's name */
+#define SCHEDULE_READ_FAILURES    2u /* in a row: a message may be unreadable */
 #define SCHEDULE_PROBLEM_FAILURES 3u /* of one user in a row: one may be a server that restarts */
 
 enum copy_storage { STORAGE_UNKNOWN, STORAGE_APART, STORAGE_SAME }; /* of home and copy */
@@ -137,7 +138,7 @@ enum schedule_problem { PROBLEM_STAYS, PROBLEM_ENDS, PROBLEM_BEGINS };
 struct schedule_step { /* what the caller has to do */
     bool look;         /* visit the user, and then call schedule_looked() */
     bool undelete;     /* bring back what this store has kept, and call schedule_undeleted() */
-    bool read;         /* Dovecot may be unable to read a message: find out which */
+    bool read;         /* a message may be unreadable, or a refill waits for the scrub */
     bool confirm;      /* tell the record that the repair is done */
     enum schedule_problem problem;
     enum mail_end cause; /* of a problem that begins. DONE: the record says what no run did */

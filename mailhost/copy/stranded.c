@@ -78,7 +78,7 @@ static void take_live_row(struct stranded *s, const Mq__MessageRow *m, struct by
     if (copy && text != 0 && !home_damaged) {
         know(s, guid, home ? FACT_TEXT : FACT_SOLE + uid, text);
     }
-    if (home_damaged && copy && !at_home && !swaps) {
+    if (home_damaged && copy && !at_home) {
         know(s, guid, FACT_DAMAGED + uid, 1);
     }
     if (at_home && home_damaged && s->damage_n < STRANDED_MAX) {

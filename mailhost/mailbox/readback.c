@@ -115,9 +115,9 @@ static bool want_scrub(struct feed_user *u, uint64_t before_ms)
     return find_work(u, PASS_SCRUB) != NULL;
 }
 
-void readback_now(struct readback *r, struct feed_user *u, bool all)
+void readback_now(struct readback *r, struct feed_user *u, uint64_t before_ms)
 {
-    u->readback.hurries = u->readback.hurries || want_scrub(u, all ? UINT64_MAX : 1);
+    u->readback.hurries = u->readback.hurries || want_scrub(u, before_ms);
     readback_wake(r, u);
 }
 

@@ -69,9 +69,9 @@ void readback_start(struct readback *r);
 void readback_wake(struct readback *r, struct feed_user *u);
 /* Damaged messages may have been replaced, so they are read again at once. */
 void readback_again(struct readback *r, struct feed_user *u);
-/* Scrubs the user at once, unless such a scrub is under way. all: also the mailboxes that have been
- * scrubbed before. */
-void readback_now(struct readback *r, struct feed_user *u, bool all);
+/* Scrubs at once the mailboxes that were last scrubbed before this replicated time, unless such a
+ * scrub is under way. With 1 these are the mailboxes that were never scrubbed. */
+void readback_now(struct readback *r, struct feed_user *u, uint64_t before_ms);
 /* Scrubs one mailbox at once, from its first message. */
 void readback_mailbox(struct readback *r, struct feed_user *u, const struct uuid *mailbox);
 /* To be called often. */

@@ -212,3 +212,61 @@ def test_a_restore_keeps_the_sound_text_of_the_home(sites, beijing, shanghai, cl
     eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=105)
     follow_advice(cluster, ANNA, "beijing")
     assert_all_is_well(sites, ledger, ANNA)
+
+
+@pytest.mark.seconds(35)
+def test_a_repair_replaces_no_sound_text(sites, beijing, shanghai, cluster, ledger):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
+    anna.gets_mail_by_lmtp(at=beijing, count=6)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+
+    # The copy needs a refill, and nobody has found the damage at home.
+    flip_a_byte(file_of(beijing, ANNA, 2))
+    file_of(shanghai, ANNA, 4).unlink()
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    assert_all_is_well(sites, ledger, ANNA)
+
+
+@pytest.mark.seconds(35)
+def test_a_move_during_a_repair_does_not_cost_the_sound_text(sites, beijing, shanghai, cluster,
+                                                             ledger):
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES,
+                feed={"copy.scrub_interval": "6s", "feed.lease_ttl": "2s"})
+    ledger.client(ANNA).gets_mail_by_lmtp(at=beijing, count=3)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+    flip_a_byte(file_of(beijing, ANNA, 2))
+    eventually(lambda: "UID 2" in damage(cluster))
+
+    shanghai.feed.stop()
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} Aside")
+    beijing.dovecot.adm(f"move -u {ANNA} Aside mailbox INBOX uid 2")
+    eventually(lambda: damage(cluster), equals="")
+    shanghai.feed.start()
+    eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+    assert ledger.lost(beijing) == []
+
+
+@pytest.mark.parametrize("run", repairs.RUNS)
+@pytest.mark.seconds(25)
+def test_status_has_the_reason_why_the_copy_cannot_save(sites, beijing, shanghai, cluster, ledger,
+                                                        seed, run):
+    anna, bo = ledger.client(ANNA), ledger.client(BO)
+    sites.choose_stores(run, seed)
+    sites.start(ANNA, BO, format="maildir", nodes=THREE_NODES)
+    anna.gets_mail_by_lmtp(at=beijing)
+    sites.wait_until_equal(ANNA)
+
+    locked = shanghai.dovecot.home(ANNA) / "Maildir/tmp"
+    locked.chmod(0o500)
+    anna.gets_mail_by_lmtp(at=beijing)
+    bo.gets_mail_by_lmtp(at=beijing)
+    sites.wait_until_equal(BO)
+    eventually(lambda: re.search("INBOX.*Permission denied",
+                                 cluster.findings().get("MQ-COPY-USER", {}).get("text", "")))
+    locked.chmod(0o700)
+    assert_all_is_well(sites, ledger, ANNA, BO)

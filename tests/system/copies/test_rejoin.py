@@ -79,3 +79,34 @@ def test_stranded_mail_comes_home_although_feeds_are_killed(sites, beijing, shan
     assert ledger.undeleted(shanghai) == []
     assert ledger.renumbered() == ledger.reused_numbers() == []
     eventually(messages_in_the_plan, equals=0)
+
+
+@pytest.mark.parametrize("run", repairs.RUNS)
+@pytest.mark.seconds(40)
+def test_stranded_mail_comes_home_although_its_folder_was_deleted(sites, beijing, shanghai, cluster,
+                                                                  ledger, full, seed, run):
+    anna = ledger.client(ANNA)
+    sites.choose_stores(run, seed)
+    repairs.start(sites, ANNA, full)
+    anna.gets_mail_by_lmtp(at=beijing)
+    beijing.dovecot.adm(f"mailbox create -s -u {ANNA} Work")
+    deleted = anna.appends(at=beijing, count=3, folder="Work")
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+    beijing.feed.crash()
+    anna.appends(at=beijing, count=2, folder="Work")
+
+    cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off killed", confirm=ANNA)
+    eventually(lambda: cluster.is_led_by("shanghai", ANNA, "Work"))
+    with anna.imap(shanghai) as imap:
+        imap.delete("Work")
+    anna.deleting.update(deleted)
+    anna.deleted.update(deleted)
+
+    beijing.feed.start()
+    eventually(lambda: beijing.dovecot.number(ANNA, "messages", "Work"), equals=2)
+    eventually(lambda: cluster.ask("repair beijing --plan")["messages"], equals=2)
+    cluster.change("repair beijing", confirm="beijing")
+    repairs.assert_a_clean_end(sites, ANNA)
+    assert ledger.lost(shanghai) == ledger.undeleted(shanghai) == []
+    eventually(cluster.says_all_mail_is_twice)

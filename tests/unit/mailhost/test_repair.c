@@ -103,6 +103,10 @@ static void the_copy_gives_up_nothing_before_it_is_replaced(void)
         CHECK_EQ(repair_judge(&scan, rows[i].found, &p), rows[i].work);
         CHECK_EQ(p.step, rows[i].next);
     }
+    struct repair_progress p = {.kind = REPAIR_RESTORE, .step = REPAIR_MESSAGES};
+    scan = (struct repair_scan){.mailbox.guid.bytes = {1}, .unscrubbed = true};
+    CHECK_EQ(repair_judge(&scan, (struct repair_comparison){.gap = true}, &p), REPAIR_SCRUB);
+    CHECK(uuid_zero(&p.after));
 }
 
 CHECK_MAIN
