@@ -226,16 +226,19 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
     if (r->began || r->probes) { /* a run without a state removes a probe that is left over */
         schedule_forget_state(s, u);
     }
+    u->failed_ms = u->failures == 0 ? now_ms : u->failed_ms;
     u->rest_until_ms = now_ms + least(patience_ms(u->failures++),
                                       has_mail ? SCHEDULE_PATIENCE_MAIL_MS : UINT32_MAX);
     u->again = false;
     wait_until(s, u, u->rest_until_ms, now_ms);
     bool reads =
         r->repair.kind != REPAIR_NONE || (r->began && u->failures == SCHEDULE_READ_FAILURES);
+    /* The copy may only be the first to notice that the user was deleted. A visit finds that. */
+    bool may_be_gone = r->end == MAIL_END_NO_USER && u->looked_ms < u->failed_ms;
+    bool lasts = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u) && !may_be_gone;
     struct schedule_step step = {.read = reads && r->end == MAIL_END_FAILED,
-                                 .problem = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u)
-                                                ? PROBLEM_BEGINS
-                                                : PROBLEM_STAYS,
+                                 .look = may_be_gone,
+                                 .problem = lasts ? PROBLEM_BEGINS : PROBLEM_STAYS,
                                  .cause = r->end};
     if (r->repair.kind != REPAIR_NONE && r->end == MAIL_END_FAILED &&
         ++u->repair_failures >= SCHEDULE_PROBLEM_FAILURES) {
@@ -363,6 +366,7 @@ struct schedule_step schedule_undeleted(struct schedule *s, struct copy_user *u,
 struct schedule_step schedule_looked(struct schedule *s, struct copy_user *u, uint64_t clean_ms,
                                      bool lost, uint64_t now_ms)
 {
+    u->looked_ms = clean_ms;
     if (u->verify_ms != 0 && clean_ms >= u->verify_ms) {
         u->verify_ms = 0;
         wake(s, u, now_ms);

@@ -83,6 +83,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     unsigned repeats; /* runs since the last change, which only the gate has asked for */
     struct list queue;
     uint64_t ended_ms;      /* of the last run */
+    uint64_t failed_ms;     /* the end of the first of the `failures` */
+    uint64_t looked_ms;     /* the start of the last visit that reported all */
     uint64_t rest_until_ms; /* after that run */
     uint64_t due_ms;        /* of the next one */
     uint64_t copied_ms;     /* the end of the last good run; 0: none yet */

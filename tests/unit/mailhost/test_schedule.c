@@ -106,6 +106,23 @@ static void changes_during_a_run_lead_to_one_more(void)
     CHECK(next_run() == NULL);
 }
 
+static void a_user_whom_the_copy_lacks_is_a_problem_only_if_the_home_has_it(void)
+{
+    begin();
+    mark(anna, COPY_CHANGED);
+    for (unsigned i = 0; i <= SCHEDULE_PROBLEM_FAILURES; i++) {
+        bool looked = i == SCHEDULE_PROBLEM_FAILURES;
+        if (looked) {
+            schedule_looked(&s, anna, now_ms, false, now_ms);
+        }
+        CHECK(next_run() == anna);
+        struct schedule_step step = end_run(anna, MAIL_END_NO_USER, false);
+        CHECK_EQ(step.problem, looked ? PROBLEM_BEGINS : PROBLEM_STAYS);
+        CHECK_EQ(step.look, !looked);
+        pass(SCHEDULE_PATIENCE_MAX_MS);
+    }
+}
+
 static void flags_wait_and_new_mail_goes_first(void)
 {
     begin();
@@ -321,6 +338,7 @@ static void the_home_undeletes_its_own_kept_mail_before_it_asks_the_copy(void)
 CHECK_MAIN
 {
     RUN(changes_during_a_run_lead_to_one_more);
+    RUN(a_user_whom_the_copy_lacks_is_a_problem_only_if_the_home_has_it);
     RUN(flags_wait_and_new_mail_goes_first);
     RUN(first_copies_have_one_lane_and_never_all);
     RUN(a_user_rests_after_a_long_run);
