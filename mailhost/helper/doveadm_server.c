@@ -21,7 +21,8 @@
 #define CONNECT_S       30 /* while Dovecot's queue of new connections is full */
 #define COMMAND_MAX     (DSYNC_STATE_MAX + 16384u)
 #define SPAWN_WORDS_MAX 16u
-#define PATH_SHOWN      44 /* bytes at the end of a path in an error; a screen has little room */
+#define ERROR_HEAD      48u /* bytes that a screen shows of a long error: the folder, */
+#define ERROR_TAIL      72u /* and the file with the reason */
 #define HELLO           "VERSION\tdoveadm-server\t1\t0\n" /* minor 0: nothing is multiplexed */
 
 /* Inside a word Dovecot writes these bytes as \001 and a letter. */
@@ -144,19 +145,26 @@ bool doveadm_server_log_is_clean(struct doveadm_server *s)
     s->answer_n = s->value_at = 0;
     (void)doveadm_server_spawn(s, WORDS("log", "errors", "-s", since), STDOUT_FILENO, s->answer,
                                sizeof(s->answer));
-    char *text = strstr(s->answer, prefix);
-    text = text != NULL ? strstr(text + strlen(prefix), ": ") : NULL;
+    char *rest = s->answer, *line, *text = NULL;
+    while (text == NULL && (line = strsep(&rest, "\n")) != NULL) {
+        text = strstr(line, "Warning: ") == NULL ? strstr(line, prefix) : NULL;
+        text = text != NULL ? strstr(text + strlen(prefix), ": ") : NULL;
+    }
     if (text == NULL) {
         return true;
     }
-    text[strcspn(text, "\n")] = '\0';
     text += strncmp(text, ": Error: ", strlen(": Error: ")) == 0 ? strlen(": Error: ") : 2;
-    const char *path = strstr(text, "(/"), *end = path != NULL ? strchr(path, ')') : NULL;
-    if (end != NULL && end - path > PATH_SHOWN + 4) {
-        return doveadm_server_fail(s, DSYNC_FAILED, "%.*s(...%s", (int)(path - text), text,
-                                   end - PATH_SHOWN);
+    size_t n = strlen(text), head = ERROR_HEAD, tail = n - ERROR_TAIL;
+    if (n <= ERROR_HEAD + strlen("...") + ERROR_TAIL) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "%s", text);
     }
-    return doveadm_server_fail(s, DSYNC_FAILED, "%s", text);
+    while (head > 0 && (text[head] & 0xc0) == 0x80) { /* inside a UTF-8 character */
+        head--;
+    }
+    while ((text[tail] & 0xc0) == 0x80) {
+        tail++;
+    }
+    return doveadm_server_fail(s, DSYNC_FAILED, "%.*s...%s", (int)head, text, text + tail);
 }
 
 static bool find_base(struct doveadm_server *s)
