@@ -86,6 +86,34 @@ def test_new_mail_hides_no_home_that_went_back_to_a_snapshot(sites, beijing, sha
     eventually(cluster.says_all_mail_is_twice)
 
 
+@pytest.mark.seconds(35)
+def test_undelete_brings_back_what_a_snapshot_has_taken_unnoticed(sites, beijing, shanghai, cluster,
+                                                                  ledger, lab):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
+    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    sites.wait_until_equal(ANNA)
+    eventually(lambda: run("cp", "-aT", beijing.dovecot.home(ANNA), lab.dir / "snapshot"))
+    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} New")
+    anna.appends(at=beijing, count=2, folder="New")
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+
+    # No UIDNEXT falls, and no message stays under a reused UID.
+    beijing.feed.stop()
+    beijing.dovecot.replace_home(ANNA, lab.dir / "snapshot")
+    anna.moves(anna.gets_mail_by_lmtp(at=beijing, count=2), "Work", at=beijing)
+    beijing.feed.start()
+    eventually(lambda: len(shanghai.dovecot.fetch(ANNA, "uid", "mailbox Work")), equals=2)
+    assert ledger.destroyed(shanghai) == []
+
+    for command in (f"repair {ANNA}", f"undelete {ANNA} --since 1h"):
+        cluster.change(command, confirm=ANNA)
+        eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+    assert ledger.lost(beijing) == ledger.doubled(beijing) == []
+
+
 @pytest.mark.seconds(45)
 def test_the_users_of_a_lost_site_get_another_home(sites, beijing, shanghai, cluster, lab):
     # More users than a feed takes over at the same time (TAKEOVER_USERS), and before all others.

@@ -100,11 +100,14 @@ def test_stranded_mail_comes_home_although_its_folder_was_deleted(sites, beijing
     eventually(lambda: cluster.is_led_by("shanghai", ANNA, "Work"))
     with anna.imap(shanghai) as imap:
         imap.delete("Work")
+        if (run + seed) % 2:
+            imap.create("Work")
+            anna.appends(at=shanghai, folder="Work")
     anna.deleting.update(deleted)
     anna.deleted.update(deleted)
 
     beijing.feed.start()
-    eventually(lambda: beijing.dovecot.number(ANNA, "messages", "Work"), equals=2)
+    eventually(lambda: set(deleted) & set(anna.reads(at=beijing)), equals=set())
     eventually(lambda: cluster.ask("repair beijing --plan")["messages"], equals=2)
     cluster.change("repair beijing", confirm="beijing")
     repairs.assert_a_clean_end(sites, ANNA)
