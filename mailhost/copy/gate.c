@@ -51,7 +51,9 @@ struct gate_session {
     struct prune_bounds bounds;    /* of what the home wants deleted after the run */
     struct buffer unreadable;      /* for the filter */
     bool lacks_folders;            /* says the home */
-    bool unreported;               /* the record still has held messages that this store gave up */
+    /* TIDY is not done: the record still has held messages that this store gave up, or a surplus
+     * waits for a run. */
+    bool repeats;
     struct prune prune;
     struct uuid probe;
     struct repair_progress repair;
@@ -254,9 +256,9 @@ static void on_dsync_ended(struct dsync *d)
                         .home = s->home, .copy = s->gate->config->store, .bounds = s->bounds});
     } else {
         session_over(s,
-                     d->end != DSYNC_OK                   ? MAIL_END_FAILED
-                     : s->filter.renamed || s->unreported ? MAIL_END_AGAIN
-                                                          : MAIL_END_DONE,
+                     d->end != DSYNC_OK                ? MAIL_END_FAILED
+                     : s->filter.renamed || s->repeats ? MAIL_END_AGAIN
+                                                       : MAIL_END_DONE,
                      d->why);
     }
 }
@@ -325,6 +327,7 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     if (s->end == MAIL_END_DONE && s->gate->disk_full && result->home->repair == REPAIR_NONE) {
         s->end = MAIL_END_DISK_FULL;
     }
+    s->scan.record_ms = s->scan.record_ms != 0 ? s->scan.record_ms : result->applied_ms;
     s->moved = result->home != NULL && result->home->generation > 1;
     /* Nothing is repaired before the probe has shown that these are not the files of the home. */
     if (repair_follow(&s->repair, result->home) || !uuid_zero(&s->probe)) {
@@ -378,6 +381,8 @@ static void swap(struct gate_session *s, const struct stranded *x)
         session_over(s, MAIL_END_FAILED,
                      "the home did not send all messages of a mailbox; if one is damaged in both "
                      "stores, correct or delete it");
+    } else if (x->moved && !s->scan.unusable) {
+        session_over(s, MAIL_END_AGAIN, ""); /* the work folder stays for the next try */
     } else {
         move_messages(s, DSYNC_SWAP, compared);
     }
@@ -386,7 +391,7 @@ static void swap(struct gate_session *s, const struct stranded *x)
 static void on_stranded(struct stranded *x, enum status status)
 {
     struct gate_session *s = x->arg;
-    struct repair_comparison found = {x->uids.n > 0, x->gap, x->surplus.n > 0};
+    struct repair_comparison found = {x->uids.n > 0, x->gap, x->surplus.n > 0, x->moved};
     if (!s->connected) {
         maybe_free(s);
     } else if (status != OK || x->unsure) {
@@ -397,7 +402,9 @@ static void on_stranded(struct stranded *x, enum status status)
     } else if (s->state == GATE_SWAPS) {
         swap(s, x);
     } else {
-        s->unreported |= s->repair.step == REPAIR_TIDY && x->compared < s->scan.copy_holds;
+        s->repeats |= s->repair.step == REPAIR_TIDY &&
+                      (x->compared < s->scan.copy_holds ||
+                       (x->surplus_waits && s->repair.undelete.since_ms == 0));
         switch (repair_judge(&s->scan, found, &s->repair)) {
             case REPAIR_NEXT:
                 ask_record(s);
@@ -435,6 +442,7 @@ static void compare(struct gate_session *s, bool staged)
                       .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
                       .copy_uidnext = s->scan.copy_uidnext,
                       .ordered_ms = s->repair.ordered_ms,
+                      .gained_ms = s->repair.gained_ms,
                       .deleted_ms = s->repair.undelete.since_ms});
 }
 
@@ -516,7 +524,7 @@ static enum status take_begin(struct gate_session *s, struct bytes header)
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
         s->repair = repair_decode(m->repair);
         s->lacks_folders = m->lacks_folders;
-        s->unreported = false;
+        s->repeats = false;
         buffer_clear(&s->unreadable);
         (void)buffer_append(&s->unreadable, m->unreadable.data, m->unreadable.len);
         s->bounds =

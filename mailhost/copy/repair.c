@@ -39,6 +39,7 @@ void repair_encode(const struct repair_progress *p, Mq__MailRepair *out)
     out->ordered_ms = p->ordered_ms;
     out->step = p->step;
     out->after_uid = p->after_uid;
+    out->gained_ms = p->gained_ms;
     out->after = (ProtobufCBinaryData){sizeof(p->after), (uint8_t *)(uintptr_t)p->after.bytes};
 }
 
@@ -52,6 +53,7 @@ struct repair_progress repair_decode(const Mq__MailRepair *m)
         p.ordered_ms = m->ordered_ms;
         p.step = (enum repair_step)m->step;
         p.after_uid = m->after_uid;
+        p.gained_ms = m->gained_ms;
         memcpy(p.after.bytes, m->after.data, sizeof(p.after));
     }
     return p;
@@ -191,6 +193,7 @@ enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p)
     p->step = undeletes(p) && p->step == REPAIR_MESSAGES ? REPAIR_KEPT : REPAIR_TIDY;
     p->after = (struct uuid){0};
     p->after_uid = 0;
+    p->gained_ms = s->record_ms;
     return p->step == REPAIR_KEPT ? REPAIR_LEND_KEPT : REPAIR_RUN;
 }
 
@@ -204,9 +207,11 @@ enum repair_work repair_judge(const struct repair_scan *s, struct repair_compari
     if (!undeletes(p) && !c.gap && !s->unusable && c.surplus && p->step == REPAIR_TIDY) {
         return REPAIR_DROP;
     }
-    if (!undeletes(p) && c.gap && s->unscrubbed) {
+    bool later = c.moved && p->step == REPAIR_MESSAGES; /* TIDY follows a run to the copy */
+    bool refills = !undeletes(p) && (s->unusable || (c.gap && !later));
+    if (refills && s->unscrubbed) {
         return REPAIR_SCRUB;
     }
     p->after = s->mailbox.guid;
-    return !undeletes(p) && (c.gap || s->unusable) ? REPAIR_REFILL : REPAIR_NEXT;
+    return refills ? REPAIR_REFILL : REPAIR_NEXT;
 }

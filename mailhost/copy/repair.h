@@ -16,6 +16,8 @@
  *             record only if the copy reports its end before that, so the step may be repeated.
  *
  * No step takes a message from the copy before another one has replaced it, and the copy keeps it.
+ * A message that the home has lost may have moved to another folder. So the copy gives it up only
+ * after a later run to the copy, and a refill waits for that run.
  *
  * Both feeds read the order from the record themselves, so neither can start this for the other.
  * The copier keeps the progress in memory only. After a crash all steps begin again, and find
@@ -37,6 +39,7 @@ struct repair_progress {
     enum repair_step step;
     struct uuid after;  /* the step is done with the mailboxes up to this one */
     uint32_t after_uid; /* KEPT: with that one only up to here */
+    uint64_t gained_ms; /* replicated time; a run has copied what the home had then. 0: none has */
 };
 
 /* Takes the order of the record. home: may be NULL. true: it is another one than before. */
@@ -52,6 +55,7 @@ struct repair_progress repair_decode(const Mq__MailRepair *m);
 struct repair_scan {
     const char *home, *copy;      /* stores; borrowed */
     bool lacks_folders;           /* see MailBegin. All else is zero at first */
+    uint64_t record_ms;           /* replicated time of the first page */
     struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */
     uint32_t reported_uidnext;    /* the record has all that the home has there below it */
     uint32_t copy_uidnext;        /* the same for the copy */
@@ -77,7 +81,7 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
 enum repair_action repair_plan(struct repair_scan *s, struct repair_progress *p);
 
 struct repair_comparison { /* of one mailbox (stranded.h) */
-    bool stranded, gap, surplus;
+    bool stranded, gap, surplus, moved;
 };
 enum repair_work {
     REPAIR_NEXT,    /* the mailbox is done: scan again */

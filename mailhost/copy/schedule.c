@@ -311,6 +311,10 @@ static struct schedule_step repaired(struct schedule *s, struct copy_user *u, co
         u->repair.step = r->reached.step;
         u->repair.after = r->reached.after;
         u->repair.after_uid = r->reached.after_uid;
+        u->repair.gained_ms = r->reached.gained_ms;
+    }
+    if (same_order && r->way == MAIL_REFILL && r->end == MAIL_END_AGAIN) {
+        u->repair.step = REPAIR_MESSAGES; /* the swap waits for the run at the end of this step */
     }
     u->failures = 0;
     u->again = false;

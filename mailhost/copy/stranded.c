@@ -15,10 +15,12 @@ static void next_step(struct stranded *s, enum status status);
 #define FACT_DELETED (UINT64_C(3) << 32) /* before this repair */
 #define FACT_LACKS   (UINT64_C(4) << 32) /* the record has it, and the home has no sound one */
 #define FACT_TEXT    (UINT64_C(5) << 32) /* value: what both stores have read */
+#define FACT_MOVED   (UINT64_C(6) << 32) /* maybe, and no run has followed */
+#define FACT_LISTED  (UINT64_C(7) << 32) /* by Dovecot, in the step STRANDED_HOME */
 /* To these the UID of the message is added. */
-#define FACT_GONE    (UINT64_C(6) << 32)
-#define FACT_DAMAGED (UINT64_C(7) << 32) /* at home, and it is sound in the copy */
-#define FACT_SOLE    (UINT64_C(8) << 32) /* only the copy has it. value: what it has read */
+#define FACT_GONE    (UINT64_C(8) << 32)
+#define FACT_DAMAGED (UINT64_C(9) << 32)  /* at home, and it is sound in the copy */
+#define FACT_SOLE    (UINT64_C(10) << 32) /* only the copy has it. value: what it has read */
 
 struct fact {
     uint8_t hash[12]; /* of the GUID and the kind */
@@ -52,6 +54,9 @@ static void take_tombstone(struct stranded *s, const Mq__MessageRow *m, struct b
     }
     know(s, guid, FACT_DELETED, 1);
     know(s, guid, FACT_GONE + m->message->uid, 1);
+    if (at_ms > s->q.gained_ms) {
+        know(s, guid, FACT_MOVED, 1);
+    }
     if (at_ms >= s->q.ordered_ms) {
         know(s, guid, FACT_AT_HOME, 1);
         know(s, guid, FACT_COPIED, 1);
@@ -168,8 +173,12 @@ static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
     for (uint32_t i = 0; i < s->damage_n; i++) {
         s->damage[i].came |= goes && uuid_equal(&s->damage[i].hash, &hash);
     }
-    if (at_copy && (deleted || knows(s, guid, FACT_COPIED)) && !knows(s, guid, uid) &&
-        !has_other_text(s, uid, guid)) {
+    bool moved = knows(s, guid, FACT_MOVED) && !knows(s, guid, FACT_LISTED);
+    bool surplus = at_copy && (deleted || knows(s, guid, FACT_COPIED)) && !knows(s, guid, uid) &&
+                   !has_other_text(s, uid, guid);
+    s->moved |= moved;
+    s->surplus_waits |= surplus && moved;
+    if (surplus && !moved) {
         (void)uid_set_add(&s->surplus, uid);
     }
 }
@@ -193,6 +202,7 @@ static enum status on_message(struct message_list *l, uint32_t uid, struct bytes
         look_for(s, uid, guid);
     } else if (!damaged) {
         know(s, guid, FACT_AT_HOME, 1);
+        know(s, guid, FACT_LISTED, 1);
     }
     return s->failed;
 }
@@ -258,7 +268,7 @@ void stranded_find(struct stranded *s, const struct stranded_question *q)
     s->step = STRANDED_RECORD;
     s->q = *q;
     s->highest_uid = s->compared = s->damage_n = 0;
-    s->gap = s->unsure = false;
+    s->gap = s->unsure = s->moved = s->surplus_waits = false;
     s->failed = OK;
     memset(&s->uids, 0, sizeof(s->uids));
     memset(&s->surplus, 0, sizeof(s->surplus));

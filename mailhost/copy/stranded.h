@@ -40,6 +40,7 @@ struct stranded_question {
     uint32_t below_uid;      /* later messages are left out */
     uint32_t copy_uidnext;   /* as the record has it; for `gap` */
     uint64_t ordered_ms;     /* of the repair */
+    uint64_t gained_ms;      /* not `staged`, and lost at home since then: it may have moved */
     uint64_t deleted_ms;     /* not 0: what the home has deleted since then is stranded, too */
 };
 
@@ -62,6 +63,8 @@ struct stranded {
     uint32_t highest_uid;   /* of all that were compared; 0: there were none */
     uint32_t compared;      /* how many these are */
     bool unsure;            /* a message that the home may lack was left out */
+    bool moved;             /* a message may have moved to where the copy lacks it */
+    bool surplus_waits;     /* such a message was left out of `surplus` */
     /* A message of the home is damaged in the copy. Or the copy lacks it, and has given out its UID
      * or a later one. */
     bool gap;

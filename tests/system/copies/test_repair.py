@@ -138,6 +138,29 @@ def test_repair_keeps_the_mail_of_a_used_copy(sites, beijing, shanghai, cluster,
     assert at_the_copy - listing(beijing, ANNA, "mailbox guid") == set()
 
 
+@pytest.mark.seconds(30)
+def test_a_fire_after_a_refill_costs_no_moved_message(sites, beijing, shanghai, cluster, ledger,
+                                                      anna, full):
+    repairs.start(sites, ANNA, full)
+    letters = anna.gets_mail_by_lmtp(at=beijing, count=6)
+    sites.wait_until_equal(ANNA)
+    shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 3")
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+
+    # The repair begins before any run has copied the new folder.
+    shanghai.feed.stop()
+    anna.moves(letters[:2], "Work", at=beijing)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: cluster.ask("report lost-site beijing")["totals"]["messages"], equals=3)
+    shanghai.feed.start()
+    eventually(lambda: shanghai.dovecot.kept_files(ANNA))
+    beijing.feed.crash()
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+
+    beijing.feed.start()
+    assert_all_is_well(sites, ledger)
+
+
 @pytest.mark.seconds(25)
 def test_seed_completes_an_old_image_and_changes_nothing_at_home(sites, beijing, shanghai, cluster,
                                                                  ledger, lab, anna, full):

@@ -93,6 +93,8 @@ static void the_copy_gives_up_nothing_before_it_is_replaced(void)
     } rows[] = {
         {REPAIR_MESSAGES, {.stranded = true, .gap = true}, REPAIR_LEND, REPAIR_MESSAGES},
         {REPAIR_MESSAGES, {.gap = true}, REPAIR_REFILL, REPAIR_MESSAGES},
+        {REPAIR_MESSAGES, {.gap = true, .moved = true}, REPAIR_NEXT, REPAIR_MESSAGES},
+        {REPAIR_TIDY, {.gap = true, .moved = true}, REPAIR_REFILL, REPAIR_TIDY},
         {REPAIR_MESSAGES, {.surplus = true}, REPAIR_NEXT, REPAIR_MESSAGES},
         {REPAIR_TIDY, {.surplus = true}, REPAIR_DROP, REPAIR_TIDY},
         {REPAIR_TIDY, {.stranded = true, .surplus = true}, REPAIR_LEND, REPAIR_MESSAGES},
