@@ -469,6 +469,11 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
     if (inbox) {
         (void)RUN(s, "mailbox create", "--", scripts.text); /* it may exist */
     }
+    /* Dovecot forgets the index of a Maildir only when its UIDVALIDITY changes. */
+    if (inbox && rival == m->uidvalidity &&
+        !RUN(s, "mailbox update", "--uid-validity", number(rival + 1).text, "INBOX")) {
+        return false;
+    }
     bool restored = (name.text[0] != '\0' || create_with_guid(s, &m->guid, staged.text)) &&
                     RUN(s, "mailbox update", "--uid-validity", number(m->uidvalidity).text, "--",
                         staged.text) &&

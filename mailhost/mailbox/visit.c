@@ -266,6 +266,15 @@ uint32_t visit_first_box(const struct visit_box *boxes, uint32_t n, const struct
     return i < n ? i : 0;
 }
 
+/* UIDVALIDITY is a time in Dovecot. But a Maildir may get a new GUID and keep its UIDVALIDITY. Then
+ * the time in the GUID decides. */
+static bool is_older(const struct visit_box *b, const struct feed_mailbox *m)
+{
+    return b->uidvalidity != m->cursor.uidvalidity
+               ? b->uidvalidity < m->cursor.uidvalidity
+               : get_le32(b->guid.bytes + 4) < get_le32(m->guid.bytes + 4);
+}
+
 bool visit_inbox_replaced(struct feed_user *u, const struct visit_box *boxes, uint32_t n)
 {
     const struct visit_box *inbox = NULL;
@@ -277,8 +286,7 @@ bool visit_inbox_replaced(struct feed_user *u, const struct visit_box *boxes, ui
     for (uint32_t i = 0; i < u->mailboxes_n; i++) {
         const struct feed_mailbox *m = &u->mailboxes[i];
         bool missing = m->present && m->name_hash == hash && !listed(boxes, n, &m->guid);
-        if (missing &&
-            (known == NULL || !known->present || m->cursor.uidvalidity <= inbox->uidvalidity)) {
+        if (missing && (known == NULL || !known->present || !is_older(inbox, m))) {
             return true;
         }
     }
@@ -328,7 +336,7 @@ static bool is_displaced(const struct visit *v, const struct feed_mailbox *m)
     for (uint32_t i = 0; i < v->boxes_n; i++) {
         visit_report_name(v, v->boxes[i].name, name);
         if (feed_name_hash(name) == m->name_hash) {
-            return v->boxes[i].uidvalidity < m->cursor.uidvalidity;
+            return is_older(&v->boxes[i], m);
         }
     }
     return false;

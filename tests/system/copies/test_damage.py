@@ -270,3 +270,26 @@ def test_status_has_the_reason_why_the_copy_cannot_save(sites, beijing, shanghai
                                  cluster.findings().get("MQ-COPY-USER", {}).get("text", "")))
     locked.chmod(0o700)
     assert_all_is_well(sites, ledger, ANNA, BO)
+
+
+@pytest.mark.parametrize("run", RUNS)
+@pytest.mark.seconds(30)
+def test_an_inbox_with_a_new_guid_and_its_old_uidvalidity_is_restored(sites, beijing, cluster,
+                                                                      ledger, seed, run):
+    home = beijing.dovecot
+    sites.choose_stores(2 * run, seed)
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
+    ledger.client(ANNA).gets_mail_by_lmtp(at=beijing, count=5)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+    before, uidvalidity = home.fetch(ANNA, "uid guid"), home.number(ANNA, "uidvalidity")
+
+    beijing.feed.stop()
+    for file in (home.home(ANNA) / "Maildir").glob("dovecot*"):
+        file.unlink()
+    home.adm(f"mailbox update --uid-validity {uidvalidity} -u {ANNA} INBOX")
+    beijing.feed.start()
+    eventually(lambda: cluster.ask(f"repair {ANNA} --plan")["messages"], equals=5)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    assert_all_is_well(sites, ledger, ANNA)
+    assert home.fetch(ANNA, "uid guid") == before
