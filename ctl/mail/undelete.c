@@ -136,7 +136,9 @@ static enum status read_folders(struct job *j, struct user *u)
             const Mq__Mailbox *m = p.page->mailboxes[i];
             struct folder f = {.covered = undelete_covers(&j->order, m->name),
                                .n.deleted = m->held_messages};
-            memcpy(&f.guid, m->guid.data, m->guid.len == sizeof(f.guid) ? m->guid.len : 0);
+            if (m->guid.len == sizeof(f.guid)) {
+                memcpy(&f.guid, m->guid.data, sizeof(f.guid));
+            }
             snprintf(f.name, sizeof(f.name), "%s", m->name);
             p.status = append(j, &j->folders, &f, sizeof(f));
             if (strcmp(m->name, "INBOX") == 0) {
@@ -162,6 +164,9 @@ static enum status read_changes(struct job *j, struct user *u, size_t folder)
             const Mq__MessageRow *row = p.page->messages[i];
             struct change x = {.deleted = row->expunged, .folder = folder};
             ProtobufCBinaryData guid = row->message->guid;
+            if (guid.len == 0) {
+                continue; /* its file was never readable, so no copy has it */
+            }
             memcpy(x.guid, guid.data, guid.len < sizeof(x.guid) ? guid.len : sizeof(x.guid));
             p.status = append(j, &j->changes, &x, sizeof(x));
         }

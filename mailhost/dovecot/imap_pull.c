@@ -346,7 +346,7 @@ static int compare_keywords(const void *a, const void *b)
 static enum status put_guid(struct buffer *b, struct bytes guid)
 {
     char text[MESSAGE_GUID_MAX + 1];
-    return guid.size == 0 ? OK : buffer_append(b, text, message_guid(guid, text));
+    return buffer_append(b, text, message_guid(guid, text));
 }
 
 /* The file name of a message in a Maildir may claim any size, and Dovecot believes it. Such a

@@ -60,6 +60,9 @@ enum status message_list_start(struct message_list *l, uv_loop_t *loop, const st
 
 size_t message_guid(struct bytes guid, char out[MESSAGE_GUID_MAX + 1])
 {
+    if (guid.size == 0) {
+        return 0; /* the record has no GUID of an unreadable dbox file; data may be NULL */
+    }
     if (guid.size <= MESSAGE_GUID_MAX) {
         memcpy(out, guid.data, guid.size);
         return guid.size;

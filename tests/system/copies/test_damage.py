@@ -144,6 +144,10 @@ def test_an_unreadable_dbox_file_is_named(sites, beijing, cluster, ledger):
     beijing.feed.start()
     sites.pair()
     eventually(lambda: re.search(r"UID 4 in mailbox \W?INBOX.*Permission denied", damage(cluster)))
+
+    # A repair that comes too early finds a row without a GUID in the record.
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: beijing.feed.events("copy.at_home"))
     bad.chmod(0o600)
     eventually(lambda: damage(cluster), equals="")
     cluster.change(f"repair {ANNA}", confirm=ANNA)
