@@ -1,4 +1,4 @@
-"""The common parts of the tests of `repair`, `repair`, `repair` and `seed`."""
+"""The common parts of the tests of `repair` and `copy seed`."""
 import contextlib
 import threading
 import time
