@@ -46,6 +46,15 @@ def test_a_store_that_is_not_mounted_empties_no_copy(sites, beijing, shanghai, c
     assert beijing.dovecot.number(LI, "messages") == 21
 
 
+def start_with_mail_around_a_snapshot(sites, anna, snapshot):
+    """Two messages are older than the snapshot of the home, and two are newer."""
+    sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
+    anna.gets_mail_by_lmtp(at=sites.beijing, count=2)
+    sites.wait_until_equal(ANNA)
+    eventually(lambda: run("cp", "-aT", sites.beijing.dovecot.home(ANNA), snapshot))
+    anna.gets_mail_by_lmtp(at=sites.beijing, count=2)
+
+
 @pytest.mark.parametrize("new, feed", [
     pytest.param(new, feed, marks=[] if (new, feed) == (2, "is slow") else pytest.mark.full_only)
     for new in (1, 2, 3) for feed in ("is slow", "is off", "runs")])
@@ -53,11 +62,7 @@ def test_a_store_that_is_not_mounted_empties_no_copy(sites, beijing, shanghai, c
 def test_new_mail_hides_no_home_that_went_back_to_a_snapshot(sites, beijing, shanghai, cluster,
                                                              ledger, lab, new, feed):
     anna = ledger.client(ANNA)
-    sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
-    anna.gets_mail_by_lmtp(at=beijing, count=2)
-    sites.wait_until_equal(ANNA)
-    eventually(lambda: run("cp", "-aT", beijing.dovecot.home(ANNA), lab.dir / "snapshot"))
-    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    start_with_mail_around_a_snapshot(sites, anna, lab.dir / "snapshot")
     sites.wait_until_equal(ANNA)
     eventually(cluster.says_all_mail_is_twice)
 
@@ -90,11 +95,7 @@ def test_new_mail_hides_no_home_that_went_back_to_a_snapshot(sites, beijing, sha
 def test_undelete_brings_back_what_a_snapshot_has_taken_unnoticed(sites, beijing, shanghai, cluster,
                                                                   ledger, lab):
     anna = ledger.client(ANNA)
-    sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
-    anna.gets_mail_by_lmtp(at=beijing, count=2)
-    sites.wait_until_equal(ANNA)
-    eventually(lambda: run("cp", "-aT", beijing.dovecot.home(ANNA), lab.dir / "snapshot"))
-    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    start_with_mail_around_a_snapshot(sites, anna, lab.dir / "snapshot")
     beijing.dovecot.adm(f"mailbox create -u {ANNA} New")
     anna.appends(at=beijing, count=2, folder="New")
     sites.wait_until_equal(ANNA)
