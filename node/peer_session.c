@@ -82,6 +82,14 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
     if (!s->greeted) {
         return on_hello(s, f);
     }
+    struct frame whole;
+    if (f->kind == FRAME_DELTA) {
+        enum status st = delta_decode(&s->deltas, f, &whole);
+        if (st != OK) {
+            return st;
+        }
+        f = &whole;
+    }
     link_heard(links_find(&n->links, s->peer));
     if (is_witness(s) && f->kind == FRAME_FORWARD) {
         return service_deny(s, f);
@@ -122,5 +130,6 @@ void peer_session_closed(struct session *s, const char *text)
     if (s->greeted) {
         log_debug("event=peer.session_closed peer=%u text=\"%s\"", s->peer, text);
     }
+    deltas_deinit(&s->deltas);
     requests_orphan(s);
 }

@@ -33,6 +33,7 @@ static const struct limits kinds[FRAME_KIND_COUNT] = {
     [FRAME_MAIL_DATA] = {64, 256 * KIB},
     [FRAME_MAIL_END] = {1 * KIB, 0},
     [FRAME_LAYOUT] = {64, 256 * KIB},
+    [FRAME_DELTA] = {1, 256 * KIB}, /* at worst three bytes for each byte of the frame */
     [FRAME_SNAPSHOT_REQUEST] = {4 * KIB, 0},
     [FRAME_SNAPSHOT_HEAD] = {FRAME_HEADER_MAX, 64 * KIB},
     [FRAME_SNAPSHOT_DATA] = {64, FRAME_PAYLOAD_MAX},

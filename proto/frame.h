@@ -38,6 +38,7 @@ enum frame_kind {
     FRAME_MAIL_DATA = 16,
     FRAME_MAIL_END = 17,
     FRAME_LAYOUT = 18, /* payload: Layout, for a node that has an older one */
+    FRAME_DELTA = 19,  /* proto/delta.h */
     FRAME_SNAPSHOT_REQUEST = 20,
     FRAME_SNAPSHOT_HEAD = 21,
     FRAME_SNAPSHOT_DATA = 22,

@@ -355,15 +355,19 @@ static void disk_done(struct job *j)
 static void send_view(struct own_view *v, bool to_witnesses)
 {
     const struct layout_node *nodes = v->self->layout->nodes;
-    struct block *b = own_view_pack(v, !to_witnesses);
-    for (uint32_t i = 0; b != NULL && i < v->self->layout->nodes_n; i++) {
+    struct block *b = own_view_pack(v, !to_witnesses), *frame = NULL;
+    if (b != NULL) {
+        (void)frame_block_new(FRAME_PEER_VIEW, (struct bytes){NULL, 0},
+                              (struct bytes){b->data, b->size}, &frame);
+    }
+    for (uint32_t i = 0; frame != NULL && i < v->self->layout->nodes_n; i++) {
         bool wanted = (nodes[i].role == ROLE_WITNESS) == to_witnesses;
         struct link *l = wanted ? links_find(v->links, nodes[i].node) : NULL;
         if (l != NULL) {
-            (void)link_send_frame(l, CHANNEL_CONTROL, FRAME_PEER_VIEW, (struct bytes){NULL, 0},
-                                  (struct bytes){b->data, b->size});
+            (void)link_send_block(l, CHANNEL_CONTROL, frame);
         }
     }
+    block_unref(frame);
     block_unref(b);
 }
 

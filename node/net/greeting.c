@@ -65,6 +65,7 @@ enum status greeting_send(const struct self *self, struct connection *c, node_id
     hello.blank = !self->bootstrapped;
     hello.joined = self->data->joined;
     hello.acquainted = self->me->joined != 0 || (to <= NODES_MAX && self->data->acquainted[to]);
+    hello.reads_deltas = true;
     hello.n_positions = positions->n;
     hello.positions = positions->pointers;
     size_t size = mq__peer_hello__get_packed_size(&hello);
@@ -143,6 +144,7 @@ enum status greeting_receive(const struct self *self, struct connection *c, cons
                                    .channel = (enum channel)h->channel,
                                    .blank = h->blank,
                                    .acquainted = h->acquainted,
+                                   .reads_deltas = h->reads_deltas,
                                    .incarnation = h->incarnation,
                                    .nonce = h->nonce,
                                    .previous_nonce = h->previous_nonce};

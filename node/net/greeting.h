@@ -12,7 +12,7 @@ struct self;
 struct greeting {
     node_id node;
     enum channel channel;
-    bool blank, acquainted;
+    bool blank, acquainted, reads_deltas;
     uint64_t incarnation, nonce, previous_nonce;
 };
 

@@ -15,6 +15,7 @@
 #include "node/net/greeting.h"
 #include "node/self.h"
 #include "proto/peer.pb-c.h"
+#include "raft/message.h"
 
 #define BACKOFF_MS_MIN 50u
 #define BACKOFF_MS_MAX 1000u
@@ -156,9 +157,10 @@ static enum status on_hello(struct link_channel *ch, const struct frame *f)
     }
     connection_set_established(&ch->connection, 0);
     ch->state = LINK_UP;
+    ch->reads_deltas = g.reads_deltas;
     ch->backoff_ms = BACKOFF_MS_MIN;
     ch->pong_ms = ch->up_ms = clock_monotonic_ms(&clock_system);
-    ch->ping_sent_ms = 0;
+    ch->ping_sent_ms = ch->waited_ms = 0;
     lookup_answered(&l->lookup, &ch->connection.tcp);
     if (ch->channel == CHANNEL_CONTROL && l->held_incarnation == g.incarnation) {
         l->breaks_ms[l->breaks_next++ % BREAKS_KEPT] = ch->pong_ms;
@@ -204,6 +206,7 @@ static enum status on_pong(struct link_channel *ch, const struct frame *f)
     }
     link_heard(ch->link);
     ch->pong_ms = clock_monotonic_ms(&clock_system);
+    ch->waited_ms = 0;
     mq__ping__free_unpacked(p, NULL);
     return OK;
 }
@@ -285,6 +288,7 @@ static void on_closed(struct connection *c, enum status why, const char *text)
 {
     struct link_channel *ch = channel_of(c);
     struct link *l = ch->link;
+    deltas_deinit(&ch->deltas);
     if (ch->state == LINK_UP || l->links->stopped) {
         ended(ch, why, text);
     } else {
@@ -496,9 +500,7 @@ static void channel_tick(struct links *all, struct link_channel *ch, uint64_t no
             uint64_t most = bulk ? 5 * PONG_MS_MAX : PONG_MS_MAX;
             uint64_t every = bulk ? BULK_PING_MS : silence_ms(ch->link) / 3;
             every = every < PONG_MS_MAX / 4 ? every : PONG_MS_MAX / 4;
-            /* While this node stood still it sent no pings, and pongs wait to be read. */
-            uint64_t since_ms = ch->pong_ms > all->resumed_ms ? ch->pong_ms : all->resumed_ms;
-            if (now_ms - since_ms > most) {
+            if (ch->waited_ms > most) {
                 connection_close(&ch->connection, STATUS_TIMEOUT, "no pong within %llu ms",
                                  (unsigned long long)most);
             } else if (now_ms - ch->ping_sent_ms >= every) {
@@ -513,12 +515,15 @@ static void channel_tick(struct links *all, struct link_channel *ch, uint64_t no
 
 void links_tick(struct links *l, uint64_t now_ms)
 {
-    bool paused = now_ms - l->ticked_ms > PAUSE_MS; /* waiting frames are read first */
+    /* While this node stood still it sent no pings, and pongs wait to be read. But a pause must not
+     * begin the wait anew, or a busy node would never notice a dead connection. */
+    bool paused = now_ms - l->ticked_ms > PAUSE_MS;
+    uint64_t ran_ms = paused ? PAUSE_MS : now_ms - l->ticked_ms;
     l->ticked_ms = now_ms;
-    l->resumed_ms = paused ? now_ms : l->resumed_ms;
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         struct link *link = l->by_node[i];
         for (int c = 0; link != NULL && c < CHANNEL_COUNT; c++) {
+            link->channels[c].waited_ms += ran_ms;
             channel_tick(l, &link->channels[c], now_ms);
         }
         if (link != NULL && paused) {
@@ -560,10 +565,40 @@ unsigned link_breaks(const struct link *l, uint64_t now_ms)
     return n;
 }
 
-enum status link_send_block(struct link *l, enum channel channel, const struct block *frame)
+/* The slot of the frame that this one resembles most. false: the frame travels whole. */
+static bool find_delta_slot(const struct block *frame, unsigned *out_slot)
+{
+    struct frame f;
+    struct message_envelope envelope;
+    size_t size;
+    *out_slot = 0;
+    if (frame_decode((struct bytes){frame->data, frame->size}, &f, &size) != OK) {
+        return false;
+    }
+    if (size == FRAME_HEAD_SIZE + MESSAGE_HEADER_SIZE && message_peek(&f, &envelope) == OK) {
+        *out_slot = 1 + envelope.shard % (DELTA_SLOTS - 1);
+        return true;
+    }
+    return f.kind == FRAME_PEER_VIEW;
+}
+
+enum status link_send_block(struct link *l, enum channel channel, struct block *frame)
 {
     struct link_channel *ch = &l->channels[channel];
-    return ch->state == LINK_UP ? connection_send_block(&ch->connection, frame) : STATUS_CLOSED;
+    struct frame delta;
+    unsigned slot;
+    if (ch->state != LINK_UP) {
+        return STATUS_CLOSED;
+    }
+    if (!ch->reads_deltas || !find_delta_slot(frame, &slot) ||
+        delta_encode(&ch->deltas, slot, frame, &delta) != OK) {
+        return connection_send_block(&ch->connection, frame);
+    }
+    enum status s = connection_send_frame(&ch->connection, delta.kind, delta.header, delta.payload);
+    if (s == OK) {
+        delta_sent(&ch->deltas, slot, frame);
+    }
+    return s;
 }
 
 enum status link_send_frame(struct link *l, enum channel channel, enum frame_kind kind,

@@ -15,6 +15,7 @@
 #ifndef MQ_NODE_LINK_H
 #define MQ_NODE_LINK_H
 
+#include "proto/delta.h"
 #include "proto/net/connection.h"
 #include "node/data/layout.h"
 #include "proto/net/lookup.h"
@@ -48,9 +49,12 @@ struct link_channel {
     unsigned probes; /* left, since it went down */
     unsigned tried;  /* addresses, since dialled_ms */
     uint64_t dialled_ms, retry_ms, backoff_ms, up_ms, pong_ms, ping_sent_ms;
-    uint64_t until_ms; /* this address may take */
-    enum status why;   /* what says most about the addresses that were tried */
+    uint64_t waited_ms; /* since pong_ms, without the time in which this node stood still */
+    uint64_t until_ms;  /* this address may take */
+    enum status why;    /* what says most about the addresses that were tried */
     char text[CONNECTION_TEXT_MAX];
+    bool reads_deltas;    /* the other node said so in its hello */
+    struct deltas deltas; /* of this connection */
 };
 
 /* What happens on links, for the nouns that send over them. node.c fills it in. */
@@ -99,7 +103,6 @@ struct links {
     void *arg;
     struct link *by_node[NODES_MAX + 1];
     uint64_t ticked_ms;
-    uint64_t resumed_ms; /* when this node last went on after it had stood still */
     bool stopped;
 };
 
@@ -119,8 +122,9 @@ void link_greeted(struct link *l, const struct greeting *g);
 uint64_t link_pong_ms(const struct link *l);
 /* How often the link was lost lately and came back while the other process went on. */
 unsigned link_breaks(const struct link *l, uint64_t now_ms);
-/* CLOSED, FULL. */
-enum status link_send_block(struct link *l, enum channel channel, const struct block *frame);
+/* CLOSED, FULL. link_send_block() sends views and Raft messages without entries as deltas
+ * (proto/delta.h), and takes its own reference to such a frame. */
+enum status link_send_block(struct link *l, enum channel channel, struct block *frame);
 enum status link_send_frame(struct link *l, enum channel channel, enum frame_kind kind,
                             struct bytes header, struct bytes payload);
 /* Sends our layout, unless it is only that of a bootstrap or join file. NULL is ignored. */

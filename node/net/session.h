@@ -7,6 +7,7 @@
 #ifndef MQ_NODE_SESSION_H
 #define MQ_NODE_SESSION_H
 
+#include "proto/delta.h"
 #include "proto/net/connection.h"
 #include "proto/net/slots.h"
 #include "raft/host.h"
@@ -58,6 +59,7 @@ struct session {
     node_id peer;
     uint64_t incarnation; /* its */
     enum channel channel;
+    struct deltas deltas;
     /* client, and forwards of a peer */
     struct list requests; /* struct request, origin_link */
     uint32_t requests_n;

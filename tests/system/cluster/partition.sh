@@ -97,6 +97,14 @@ lost=$(lost_by "${rest[0]}")
 around "${rest[0]}" silent
 check a_silent_cut_is_noticed until_ 20 has_lost "${rest[0]}" $((lost + 2))
 cluster_link '* forget'
+bulk_lost() { grep -c 'channel=bulk text="no pong' "$CLUSTER_DIR/${rest[1]}/log"; }
+stands_still_and_has_lost() {
+    kill -STOP "$(cluster_pid "${rest[1]}")"
+    sleep 0.15
+    kill -CONT "$(cluster_pid "${rest[1]}")"
+    [[ $(bulk_lost) -ge $1 ]]
+}
+check a_busy_node_notices_dead_connections until_ 40 stands_still_and_has_lost $(($(bulk_lost) + 1))
 check dead_connections_to_it_are_closed until_ 40 inbound_is "${rest[0]}" 4
 check and_those_that_it_had_made until_ 40 inbound_is "${rest[1]}" 4
 check all_is_whole_without_them cluster_wait 30

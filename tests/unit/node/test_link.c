@@ -188,9 +188,10 @@ static void a_node_that_stood_still_keeps_its_links(void)
     struct connection *control = &l->channels[CHANNEL_CONTROL].connection;
     pass(&now_ms, 1000);
     now_ms += 60000;
-    pass(&now_ms, PONG_MS_MAX - 1000);
+    pass(&now_ms, PONG_MS_MAX - 2000);
     CHECK(!connection_closing(control));
-    pass(&now_ms, 2000); /* now the other is silent */
+    now_ms += 60000;     /* a pause does not begin the wait anew */
+    pass(&now_ms, 1000); /* now the other is silent */
     CHECK(connection_closing(control));
     close_link();
     CHECK(loop_deinit(&node.loop));
