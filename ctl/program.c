@@ -30,8 +30,11 @@ static enum exit_code run(struct ctl *c)
 {
     const struct command *command = c->arguments.command;
     enum status s = OK;
-    c->deadline_at_ms = caller_now_ms() + timeout_of(&c->arguments);
+    c->shown_ms = caller_now_ms();
+    c->deadline_at_ms = c->shown_ms + timeout_of(&c->arguments);
     if ((command->marks & COMMAND_OFFLINE) == 0) {
+        /* A monitor needs its answer in time, however far the command has got. */
+        c->patience_ms = c->arguments.options.nagios ? 0 : timeout_of(&c->arguments);
         ctl_limit_time(c);
         s = ctl_connect(c);
     }

@@ -63,6 +63,7 @@ void feed_enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms)
 static void sweep_dirty(struct sweep *s, struct feed_user *u)
 {
     struct feed *f = s->arg;
+    u->quick |= !u->loaded || (u->hint != HINT_NONE && u->hint < HINT_EVENT);
     feed_enqueue(f, u, 0);
 }
 
@@ -76,7 +77,7 @@ void feed_take_hint(struct feed *f, const char *name, enum user_hint hint)
     if (hint < HINT_TOUCH && f->world.hinted_ms == 0) {
         f->world.hinted_ms = now_ms(f);
     }
-    if (u != NULL && hint == HINT_EVENT) {
+    if (u != NULL && hint <= HINT_EVENT) {
         u->client_ms = now_ms(f);
     }
     if (u != NULL && !feed_copy_hinted(f, u, hint)) {
@@ -352,8 +353,8 @@ static void run_visit(struct feed *f, enum turn_lane lane)
     memset(&slot->visit, 0, sizeof(slot->visit));
     slot->visit.done = visit_done;
     slot->visit.arg = slot;
-    slot->visit.dovecot = u->expects_mail ? &slot->dovecot : NULL;
-    u->expects_mail = false;
+    slot->visit.dovecot = u->quick && f->world.quick ? &slot->dovecot : NULL;
+    u->quick = false;
     slot->visit.started_ms = now_ms(f);
     slot->used = true;
     slot->lane = lane;
@@ -377,7 +378,7 @@ static void run_visits(struct feed *f)
 {
     enum turn_lane lane;
     while (f->state == FEED_RUNS && uplink_ready(&f->uplink) && dovecot_may_ask(f) &&
-           (lane = next_lane(f)) != TURN_NOBODY) {
+           feed_copy_resumed(f) && (lane = next_lane(f)) != TURN_NOBODY) {
         run_visit(f, lane);
     }
 }
@@ -521,8 +522,8 @@ static void log_sweep(const struct feed *f)
 
 static uint64_t rest_ms(const struct feed *f, uint64_t took_ms)
 {
-    return took_ms + FEED_REST_MIN_MS < f->status.interval_ms ? f->status.interval_ms - took_ms
-                                                              : FEED_REST_MIN_MS;
+    bool rests = !f->sweep_wanted && took_ms + FEED_REST_MIN_MS < f->status.interval_ms;
+    return rests ? f->status.interval_ms - took_ms : FEED_REST_MIN_MS;
 }
 
 static void sweep_done(struct sweep *s, enum status status)
@@ -543,7 +544,8 @@ static void sweep_done(struct sweep *s, enum status status)
     }
     log_sweep(f);
     f->swept = true;
-    f->status.interval_ms = budget_interval_ms(&f->budget, s->cpu_us, f->config.sweep_interval_ms);
+    f->status.interval_ms =
+        budget_interval_ms(&f->budget, sweep_vain_us(s), f->config.sweep_interval_ms);
     f->budget.charged_us = 0;
     after_sweep(f, status, took_ms);
     if (status != OK && f->once) {
@@ -651,7 +653,7 @@ static void on_event(struct uplink *u, const Mq__Event *event)
 
 static void on_hint(struct hints *h, const struct hint *hint)
 {
-    feed_take_hint(h->arg, hint->user, hint->delivery ? HINT_MAIL : HINT_EVENT);
+    feed_take_hint(h->arg, hint->user, hint->kind);
 }
 
 /* ---- certificates ---- */

@@ -9,7 +9,8 @@
  * lane of its own (turn.h), so that the others do not wait for it. Signs of recovery (sweep.h) and
  * `clusterctl mailbox touch` end its waiting. When another feed holds the lease of a user, the feed
  * tries again after a while. After any crash the cluster's cursors say where to go on. This host
- * keeps only its cluster, its partner and the homes (mailhost/copy/homes.h).
+ * keeps only its cluster, its partner, the homes (mailhost/copy/homes.h), and what spares runs
+ * after a restart (resume.h).
  *
  * SIGTERM and SIGINT end the feed: it begins no new visit, gives those under way FEED_STOP_MS,
  * releases its leases, and closes the connection. With `once` it ends after one sweep and all its
@@ -29,6 +30,7 @@
 #include "mailhost/mailbox/sweep.h"
 #include "mailhost/mailbox/turn.h"
 #include "mailhost/queue/queue_set.h"
+#include "mailhost/resume.h"
 #include "mailhost/takeover.h"
 #include "proto/net/loop.h"
 #include "proto/net/connection.h"
@@ -89,6 +91,8 @@ struct feed {
     /* The last sweep that began early, because the partner named a user whom we do not know. */
     uint64_t early_sweep_ms;
     uint32_t early_sweep_users;
+    struct dsync stamper; /* for sweeps, once the copier has started */
+    struct resume resume;
     struct copier copier;
     struct gate gate;
     struct readback readback;
@@ -132,6 +136,8 @@ enum status feed_copy_open(struct feed *f, struct error *e);
 void feed_copy_start(struct feed *f);
 /* True while the feed copies mail, and the record does not answer. */
 bool feed_copy_alone(const struct feed *f);
+/* No visit and no run begins before the users have got their part of resume.h. */
+bool feed_copy_resumed(struct feed *f);
 void feed_copy_swept(struct feed *f);
 void feed_copy_visits(struct feed *f, struct feed_user *u);
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v);

@@ -45,6 +45,9 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     if (v->homeless) {
         homes_forgotten(&f->homes, u->name);
     }
+    if (!copies(f) && v->reported) { /* the feed stops, and resume.h must not count it as copied */
+        u->copy.copied_ms = 0;
+    }
     if (!copies(f) || (v->end == VISIT_UNANSWERED && !v->reported)) {
         return;
     }
@@ -52,16 +55,25 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     if (u->mailboxes_n > 0 && homes_find(&f->homes, u->name) == NULL) {
         homes_ask(&f->homes, u->name); /* the watch may have passed before we knew the name */
     }
-    u->misled = v->reported ? 0 : u->misled + (v->dovecot != NULL && !u->copier_looks);
-    u->copier_looks = false;
+    u->misled = v->reported ? 0 : u->misled + v->delivered;
+    bool resumed = u->resumes != 0;
+    u->resumes = 0;
     if (v->end == VISIT_UNKNOWN_USER || !is_at_home(f, u)) {
         copier_forget(&f->copier, &u->copy);
         return;
     }
-    if (v->first) {
+    if (v->anchored) {
+        copier_resumed(&f->copier, &u->copy);
+    } else if (resumed && u->copy.state != COPY_RUNS) {
+        schedule_forget_state(&u->copy);
+    }
+    if ((v->first || resumed) && !v->anchored) {
         copier_mark(&f->copier, &u->copy, COPY_UNKNOWN);
     } else if (v->reported) {
         copier_reported(&f->copier, &u->copy, v->gained ? COPY_CHANGED : COPY_FLAGS, v->digest);
+    }
+    if (v->reported && v->listings > 0) { /* a quick visit reports no change of folders */
+        resume_withdraw(&f->resume, &f->config, &f->roster, u);
     }
     if (v->end == VISIT_OK || v->reported) { /* any other visit is repeated in its own time */
         copier_looked(&f->copier, &u->copy, u->clean_ms, v->shrunk);
@@ -70,7 +82,7 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
 
 static void visit_quickly(struct feed *f, struct feed_user *u)
 {
-    u->expects_mail = true;
+    u->quick = true;
     feed_enqueue(f, u, FEED_QUICK_MS);
 }
 
@@ -153,7 +165,7 @@ static void look(struct copier *c, struct copy_user *copy)
     struct feed *f = c->arg;
     struct feed_user *u = container_of(copy, struct feed_user, copy);
     if (copy->repair.kind == REPAIR_NONE) {
-        u->copier_looks = u->expects_mail = true;
+        u->quick = true;
         feed_enqueue(f, u, backoff_ms(FEED_QUICK_MS, u->left_over_n, FEED_AGAIN_MAX_MS));
     } else if (copy->verify_ms == 0) { /* mail has come home */
         feed_take_hint(f, u->name, HINT_TOUCH);
@@ -228,10 +240,12 @@ static bool is_reported(struct gate *g, const char *user)
 static bool reads_users(struct feed *f)
 {
     uint64_t now_ms = uv_now(f->loop);
-    if (f->sweep.step == SWEEP_IDLE && (f->roster.users_n != f->early_sweep_users ||
-                                        now_ms >= f->early_sweep_ms + f->status.interval_ms)) {
+    bool reads = f->sweep.step != SWEEP_IDLE && f->sweep.step <= SWEEP_USERS;
+    if (!reads && (f->roster.users_n != f->early_sweep_users ||
+                   now_ms >= f->early_sweep_ms + f->status.interval_ms + f->status.sweep_took_ms)) {
         f->early_sweep_ms = now_ms;
         f->early_sweep_users = f->roster.users_n;
+        f->sweep_wanted = true; /* a sweep that is under way may have an old list */
         feed_sweep_now(f);
     }
     return f->sweep_wanted || (f->sweep.step != SWEEP_IDLE && f->sweep.step <= SWEEP_USERS);
@@ -336,8 +350,10 @@ static void on_home_changed(void *arg, const struct home_user *home)
         return;
     }
     if (!is_at_home(f, u)) {
+        u->resumes = 0;
         copier_forget(&f->copier, &u->copy);
-    } else if (u->loaded && u->copy.state == COPY_IDLE && u->copy.copied_ms == 0) {
+    } else if (u->loaded && u->resumes == 0 && u->copy.state == COPY_IDLE &&
+               u->copy.copied_ms == 0) {
         mark(f, u, COPY_UNKNOWN);
     }
 }
@@ -360,6 +376,7 @@ static void on_taken(struct takeover *t, const char *user)
 static void begin_again(void *arg, struct feed_user *u)
 {
     struct feed *f = arg;
+    u->resumes = 0;
     copier_forget(&f->copier, &u->copy);
     readback_wake(&f->readback, u);
     if (copies(f) && u->mailboxes_n > 0 && is_at_home(f, u)) {
@@ -383,6 +400,9 @@ static void follow_partner(struct feed *f, const char *to)
         for (uint64_t i = 0; i < f->config.imap_children_max; i++) {
             dsync_init(&f->slots[i].dovecot, f->loop, &f->config);
         }
+        dsync_init(&f->stamper, f->loop, &f->config);
+        f->sweep.stamper = &f->stamper;
+        f->world.quick = true;
         readback_start(&f->readback);
     }
     if (strcmp(f->partner, to) != 0 && f->copier.lanes_n > 0) {
@@ -471,9 +491,22 @@ void feed_copy_start(struct feed *f)
     open_gate(f);
 }
 
+bool feed_copy_resumed(struct feed *f)
+{
+    bool named =
+        f->roster.users_n > 0 && (f->sweep.step == SWEEP_IDLE || f->sweep.step > SWEEP_USERS);
+    if (!f->resume.read && named) {
+        resume_read(&f->resume, &f->config, &f->roster);
+    }
+    return f->resume.read;
+}
+
 void feed_copy_turn(void *feed)
 {
-    copier_turn(&((struct feed *)feed)->copier);
+    struct feed *f = feed;
+    if (feed_copy_resumed(f)) {
+        copier_turn(&f->copier);
+    }
 }
 
 void feed_copy_tick(struct feed *f)
@@ -483,6 +516,10 @@ void feed_copy_tick(struct feed *f)
         return;
     }
     judge_disks(f);
+    if (copies(f) && uv_now(f->loop) >= f->resume.write_ms) {
+        f->resume.write_ms = uv_now(f->loop) + RESUME_WRITE_MS;
+        resume_write(&f->resume, &f->config, &f->roster, false);
+    }
     homes_tick(&f->homes);
     takeover_tick(&f->takeover);
     gate_tick(&f->gate);
@@ -494,6 +531,10 @@ void feed_copy_tick(struct feed *f)
 
 void feed_copy_stop(struct feed *f)
 {
+    if (f->copier.lanes_n > 0) {
+        resume_write(&f->resume, &f->config, &f->roster, true);
+        dsync_close(&f->stamper, dsync_ignore);
+    }
     takeover_stop(&f->takeover);
     copier_stop(&f->copier);
     gate_stop(&f->gate);

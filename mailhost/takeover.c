@@ -11,6 +11,21 @@
 
 static void advance(struct takeover_user *u, enum status status);
 
+/* ---- lanes ---- */
+
+static bool needs_lane(enum takeover_step step)
+{
+    return step == TAKEOVER_LISTS || step == TAKEOVER_RAISES;
+}
+
+static void return_lane(struct takeover_user *u)
+{
+    if (u->lane != NULL) {
+        u->lane->user = NULL;
+        u->lane = NULL;
+    }
+}
+
 /* ---- what this store has ---- */
 
 static void on_row(void *arg, const struct listing_row *row)
@@ -31,33 +46,33 @@ static void on_row(void *arg, const struct listing_row *row)
 static void on_listing(struct child *c, const uint8_t *data, size_t size)
 {
     struct takeover_user *u = c->arg;
-    enum status s = listing_input(&u->listing, data, size);
+    enum status s = listing_input(&u->lane->listing, data, size);
     u->status = s != OK ? s : u->status;
 }
 
 static void on_listed(struct child *c)
 {
     struct takeover_user *u = c->arg;
-    listing_end(&u->listing);
+    listing_end(&u->lane->listing);
     if (doveadm_continue_public(c, u->takeover->loop, u->takeover->config, u->user->name)) {
         return;
     }
-    bool whole = doveadm_listing_whole(c) && u->listing.bad == 0;
-    listing_deinit(&u->listing);
+    bool whole = doveadm_listing_whole(c) && u->lane->listing.bad == 0;
+    listing_deinit(&u->lane->listing);
     advance(u, u->status == OK && !whole ? STATUS_IO : u->status);
 }
 
 static enum status list(struct takeover_user *u)
 {
     u->status = OK;
-    u->child.output = on_listing;
-    u->child.ended = on_listed;
-    u->child.arg = u;
-    listing_init(&u->listing, on_row, u);
-    enum status s = doveadm_start(&u->child, u->takeover->loop, u->takeover->config, DOVEADM_STATUS,
-                                  u->user->name, -1);
+    u->lane->child.output = on_listing;
+    u->lane->child.ended = on_listed;
+    u->lane->child.arg = u;
+    listing_init(&u->lane->listing, on_row, u);
+    enum status s = doveadm_start(&u->lane->child, u->takeover->loop, u->takeover->config,
+                                  DOVEADM_STATUS, u->user->name, -1);
     if (s != OK) {
-        listing_deinit(&u->listing);
+        listing_deinit(&u->lane->listing);
     }
     return s;
 }
@@ -104,7 +119,7 @@ static void on_record(struct user_record *r, enum status status)
 
 static void on_raised(struct dsync *d)
 {
-    struct takeover_user *u = d->arg;
+    struct takeover_user *u = container_of(d, struct takeover_lane, dsync)->user;
     u->facts.raised++;
     advance(u, d->end == DSYNC_OK ? OK : STATUS_IO);
 }
@@ -113,7 +128,7 @@ static enum status raise_next(struct takeover_user *u)
 {
     const struct takeover_box *b = &u->boxes[u->facts.raised];
     return dsync_start_raise(
-        &u->dsync, u->user->name, b->name,
+        &u->lane->dsync, u->user->name, b->name,
         (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, UINT32_MAX),
         takeover_plan_number(b->modseq, b->others_modseq, INT64_MAX));
 }
@@ -208,8 +223,15 @@ static void advance(struct takeover_user *u, enum status status)
         u->facts.withdrawn = u->takeover->stopping || !list_linked(&u->user->move) ||
                              u->user->move_generation != u->generation;
         enum takeover_step next = takeover_plan(&u->facts);
+        if (!needs_lane(next)) {
+            return_lane(u);
+        }
         if (next >= TAKEOVER_TAKEN) {
             over(u, next, status);
+            return;
+        }
+        if (needs_lane(next) && u->lane == NULL) {
+            list_push_back(&u->takeover->waiting, &u->wait);
             return;
         }
         u->facts.step = next;
@@ -217,19 +239,36 @@ static void advance(struct takeover_user *u, enum status status)
     } while (status != OK);
 }
 
+/* The step of a waiting user is still the one that has ended. So the plan is asked again. */
+static void lend_lanes(struct takeover *t)
+{
+    for (unsigned i = 0; i < TAKEOVER_LANES; i++) {
+        struct list *first;
+        while (t->lanes[i].user == NULL && (first = list_pop(&t->waiting)) != NULL) {
+            struct takeover_user *u = container_of(first, struct takeover_user, wait);
+            u->lane = &t->lanes[i];
+            u->lane->user = u;
+            advance(u, OK);
+        }
+    }
+}
+
 /* ---- who moves here ---- */
 
 static void make_users(struct takeover *t)
 {
-    t->users = calloc(TAKEOVER_USERS, sizeof(*t->users));
+    t->lanes = t->lanes != NULL ? t->lanes : calloc(TAKEOVER_LANES, sizeof(*t->lanes));
+    t->users = t->lanes != NULL ? calloc(TAKEOVER_USERS, sizeof(*t->users)) : NULL;
+    list_init(&t->waiting);
     for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
         struct takeover_user *u = &t->users[i];
         u->takeover = t;
         u->record =
             (struct user_record){.uplink = t->uplink, .page = on_page, .done = on_record, .arg = u};
-        u->dsync.ended = on_raised;
-        u->dsync.arg = u;
-        dsync_init(&u->dsync, t->loop, t->config);
+    }
+    for (unsigned i = 0; t->users != NULL && i < TAKEOVER_LANES; i++) {
+        t->lanes[i].dsync.ended = on_raised;
+        dsync_init(&t->lanes[i].dsync, t->loop, t->config);
     }
 }
 
@@ -285,7 +324,7 @@ void takeover_tick(struct takeover *t)
     }
     for (unsigned i = 0; i < TAKEOVER_USERS; i++) {
         struct takeover_user *u = &t->users[i];
-        if (u->facts.step != TAKEOVER_CLOSES) {
+        if (u->facts.step != TAKEOVER_CLOSES || list_linked(&u->wait)) {
             continue;
         }
         bool synced = homes_synced(t->homes, u->user);
@@ -295,19 +334,26 @@ void takeover_tick(struct takeover *t)
             advance(u, OK);
         }
     }
+    lend_lanes(t);
     say_problem(t);
 }
 
 void takeover_stop(struct takeover *t)
 {
     t->stopping = true;
-    for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
-        child_kill(&t->users[i].child);
-        dsync_close(&t->users[i].dsync, dsync_ignore);
+    for (unsigned i = 0; t->users != NULL && i < TAKEOVER_LANES; i++) {
+        child_kill(&t->lanes[i].child);
+        dsync_close(&t->lanes[i].dsync, dsync_ignore);
     }
 }
 
 void takeover_deinit(struct takeover *t)
 {
+    for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
+        if (list_linked(&t->users[i].wait)) {
+            over(&t->users[i], TAKEOVER_WITHDRAWN, OK);
+        }
+    }
     free(t->users);
+    free(t->lanes);
 }

@@ -1,6 +1,9 @@
 /* Makes this store the home of users, when an administrator wants it (`clusterctl home set`). A
  * handle; one in each feed. homes.h knows who waits, and takeover_plan.h has the steps of one user.
  *
+ * Most users under way wait for the cluster. Only a few at a time use Dovecot. For these steps a
+ * user borrows a lane, which has the processes.
+ *
  * After any failure the user's turn comes again, from the beginning. Each step may be repeated. The
  * pause before that doubles from TAKEOVER_MS to TAKEOVER_MS_MAX, and delays no other user. */
 #ifndef MQ_MAILHOST_TAKEOVER_H
@@ -13,7 +16,8 @@
 
 #define TAKEOVER_MS               2000u
 #define TAKEOVER_MS_MAX           30000u
-#define TAKEOVER_USERS            8u   /* at the same time */
+#define TAKEOVER_USERS            64u /* at the same time */
+#define TAKEOVER_LANES            8u
 #define TAKEOVER_LOOKS_MAX        256u /* at waiting users, in one tick */
 #define TAKEOVER_PROBLEM_FAILURES 3u   /* of one user in a row: one may be an election */
 
@@ -26,6 +30,13 @@ struct takeover_box {
 
 struct takeover;
 
+struct takeover_lane {
+    struct takeover_user *user; /* NULL: the lane is free */
+    struct child child;
+    struct listing listing;
+    struct dsync dsync;
+};
+
 struct takeover_user {
     struct takeover *takeover;
     struct home_user *user; /* borrowed; NULL: this slot is free */
@@ -33,10 +44,9 @@ struct takeover_user {
     struct takeover_facts facts;
     enum status status; /* of the step */
     struct takeover_box *boxes;
-    struct child child;
-    struct listing listing;
+    struct takeover_lane *lane; /* NULL: it has none */
+    struct list wait;           /* takeover->waiting */
     struct user_record record;
-    struct dsync dsync;
     struct call confirm;
 };
 
@@ -54,6 +64,8 @@ struct takeover {
     enum problem_cause cause;
     bool stopping;
     struct takeover_user *users; /* NULL: nobody has ever moved here */
+    struct takeover_lane *lanes;
+    struct list waiting; /* for a lane */
 };
 
 /* To be called often. */

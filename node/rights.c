@@ -129,6 +129,7 @@ static unsigned command_parties(Mq__Command__BodyCase body)
         case MQ__COMMAND__BODY_QUEUE_FORGET:
         case MQ__COMMAND__BODY_STORE_FORGET:
         case MQ__COMMAND__BODY_HOME_SET:
+        case MQ__COMMAND__BODY_HOME_MOVE:
         case MQ__COMMAND__BODY_LAYOUT:
             return ADMINS;
         case MQ__COMMAND__BODY_OWNER:
@@ -211,6 +212,7 @@ static unsigned query_parties(const Mq__Query *q)
         case MQ__QUERY__BODY_USERS:
         case MQ__QUERY__BODY_STORES:
         case MQ__QUERY__BODY_LOSS:
+        case MQ__QUERY__BODY_HOLDINGS:
         case MQ__QUERY__BODY_LAYOUT:
         case MQ__QUERY__BODY_SETTINGS:
             return READERS;

@@ -133,7 +133,7 @@
     X(USER_EXISTS, CONFLICT, "there is a user of the new name already")                            \
     X(USER_JOBS, BUSY, "the shard is removing something: try again in a minute")                   \
     X(HOME_TEXT, INVALID, "a reason has up to 200 bytes of UTF-8")                                 \
-    X(HOME_CHANGED, PLAN_STALE, "the home of this user has changed since then")                    \
+    X(HOME_CHANGED, PLAN_STALE, "the home of a user has changed since the plan")                   \
     X(HOME_OLD_HOST, CONFLICT,                                                                     \
       "the present home may still take mail. Switch its mail server off, and say how with "        \
       "--old-host-is-off TEXT")                                                                    \

@@ -122,6 +122,8 @@ static enum status dispatch(struct apply *a, const Mq__Command *c)
             return apply_user_rename(a, c->user_rename);
         case MQ__COMMAND__BODY_HOME_SET:
             return apply_home_set(a, c->home_set);
+        case MQ__COMMAND__BODY_HOME_MOVE:
+            return apply_home_move(a, c->home_move);
         case MQ__COMMAND__BODY_HOME_CONFIRM:
             return apply_home_confirm(a, c->home_confirm);
         case MQ__COMMAND__BODY_READ_BACK:

@@ -119,6 +119,7 @@ enum status apply_store_forget(struct apply *a, const Mq__StoreForget *c);
 enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c);
 enum status apply_user_rename(struct apply *a, const Mq__UserRename *c);
 enum status apply_home_set(struct apply *a, const Mq__HomeSet *c);
+enum status apply_home_move(struct apply *a, const Mq__HomeMove *c);
 enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c);
 enum status apply_read_back(struct apply *a, const Mq__ReadBack *c);
 enum status apply_tick(struct apply *a);

@@ -4,7 +4,8 @@
  *   begin    the first store at the user's site that reports a mailbox is the home, unless its
  *            feed knows another home, which the record has forgotten
  *   lead     the home leads each mailbox that it has, however long it is silent (apply_store.c)
- *   set      an administrator names the next home. Nothing else changes yet
+ *   set      an administrator names the next home, of one user or of all users of a store. Nothing
+ *            else changes yet
  *   confirm  the feed of the next home is ready: it lets no copy of the old home's mail in any
  *            more. Only now the home changes
  *   repair   an administrator wants home and copy equal again (mailhost/copy/repair.h). This ends
@@ -20,6 +21,7 @@
 
 #include <string.h>
 
+#include "proto/home_move.h"
 #include "proto/states.h"
 
 bool apply_owner_get(struct apply *a, struct bytes user, struct owner_row *out_row)
@@ -106,45 +108,121 @@ void apply_home_end(struct apply *a, struct bytes user, uint32_t store)
 
 /* ---- moves ---- */
 
+/* Checks what both kinds of orders have. *out_store: the number of the next home. */
+static enum status check_order(struct apply *a, const char *to, const char *old_host,
+                               const char *reason, uint32_t *out_store)
+{
+    if (!apply_text_ok(old_host, HOME_TEXT_BYTES_MAX) ||
+        !apply_text_ok(reason, HOME_TEXT_BYTES_MAX)) {
+        return apply_refuse(a, REFUSAL_HOME_TEXT);
+    }
+    uint32_t store = *out_store = rows_store_find(a->rows, apply_text(to));
+    const struct store_row *row = store == 0 ? NULL : rows_store_state(a->rows, store, false);
+    return row != NULL && row->stage == STORE_REPORTED ? OK
+                                                       : apply_refuse(a, REFUSAL_STORE_UNKNOWN);
+}
+
+/* An order to move the user to this store would change nothing. */
+static bool is_ordered(const struct home *h, uint32_t store)
+{
+    return h->repair == REPAIR_NONE && store == (h->next != 0 ? h->next : h->store);
+}
+
+static void order(struct apply *a, struct bytes user, struct owner_row *owner, uint32_t store,
+                  uint32_t repair, const Mq__Undelete *undelete)
+{
+    struct home h = owner->home;
+    h.repair = (uint8_t)repair;
+    h.repair_ms = a->rows->system.time_ms;
+    h.undelete = undelete_decode(repair == REPAIR_RESTORE ? undelete : NULL);
+    h.generation += h.next != 0 ? 1 : 0;
+    h.next = store == h.store ? 0 : store;
+    change_home(a, user, owner, &h);
+}
+
 enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
 {
     enum status s = OK;
     struct owner_row owner;
     struct bytes user = apply_text(c->user);
-    if (apply_owner(a, user, &s) == 0) {
+    uint32_t store = 0;
+    if (apply_owner(a, user, &s) == 0 ||
+        (s = check_order(a, c->store, c->old_host, c->reason, &store)) != OK) {
         return s;
-    }
-    if (!apply_text_ok(c->old_host, HOME_TEXT_BYTES_MAX) ||
-        !apply_text_ok(c->reason, HOME_TEXT_BYTES_MAX)) {
-        return apply_refuse(a, REFUSAL_HOME_TEXT);
-    }
-    uint32_t store = rows_store_find(a->rows, apply_text(c->store));
-    const struct store_row *row = store == 0 ? NULL : rows_store_state(a->rows, store, false);
-    if (row == NULL || row->stage != STORE_REPORTED) {
-        return apply_refuse(a, REFUSAL_STORE_UNKNOWN);
     }
     if (!apply_owner_get(a, user, &owner)) {
         return a->rows->failed;
     }
-    struct home h = owner.home;
-    bool stays = store == h.store && h.next == 0;
-    if (c->repair == REPAIR_NONE && h.repair == REPAIR_NONE && (store == h.next || stays)) {
+    const struct home *h = &owner.home;
+    if (c->repair == REPAIR_NONE && is_ordered(h, store)) {
         return OK; /* said twice */
     }
-    if (c->generation != h.generation || c->repair >= REPAIRS ||
-        (c->repair != REPAIR_NONE && !stays)) {
+    if (c->generation != h->generation || c->repair >= REPAIRS ||
+        (c->repair != REPAIR_NONE && (store != h->store || h->next != 0))) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
     }
-    h.repair = (uint8_t)c->repair;
-    h.repair_ms = a->rows->system.time_ms;
-    h.undelete = undelete_decode(c->repair == REPAIR_RESTORE ? c->undelete : NULL);
-    if (h.store != 0 && store != h.store && c->old_host[0] == '\0') {
+    if (h->store != 0 && store != h->store && c->old_host[0] == '\0') {
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }
-    h.generation += h.next != 0 ? 1 : 0;
-    h.next = store == h.store ? 0 : store;
-    change_home(a, user, &owner, &h);
+    order(a, user, &owner, store, c->repair, c->undelete);
     return OK;
+}
+
+struct walk {
+    uint32_t from, to;
+    uint8_t name[USER_BYTES_MAX + 1];
+    size_t size; /* of the name; 0 before the first user */
+    struct owner_row owner;
+};
+
+/* Finds the next user whom the move changes. It keeps no cursor, because the caller writes. */
+static bool walk_next(struct apply *a, struct walk *w)
+{
+    struct bytes key;
+    struct bytes value;
+    while (rows_seek(a->rows, TABLE_OWNER, (struct bytes){w->name, w->size + 1}, &key, &value)) {
+        rows_fail(a->rows,
+                  key.size > USER_BYTES_MAX ? STATUS_CORRUPT : owner_row_decode(value, &w->owner));
+        if (a->rows->failed != OK) {
+            break;
+        }
+        memcpy(w->name, key.data, key.size);
+        w->size = key.size;
+        w->name[w->size] = 0; /* the lowest key behind this name */
+        if (w->owner.stage == OWNER_LIVES && w->owner.home.store == w->from &&
+            !is_ordered(&w->owner.home, w->to)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* This reads each user of the shard twice, so that a refusal has changed nothing. */
+enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
+{
+    struct walk first = {.from = rows_store_find(a->rows, apply_text(c->store))};
+    enum status s = check_order(a, c->to, c->old_host, c->reason, &first.to);
+    uint64_t sum = 0;
+    uint64_t users = 0;
+    if (s != OK || first.from == 0) {
+        return s != OK ? s : apply_refuse(a, REFUSAL_STORE_UNKNOWN);
+    }
+    for (struct walk w = first; walk_next(a, &w); users++) {
+        sum = home_move_sum(sum, (struct bytes){w.name, w.size}, w.owner.home.generation);
+    }
+    if (users == 0) {
+        return a->rows->failed; /* said twice */
+    }
+    if (sum != c->seen) {
+        return apply_refuse(a, REFUSAL_HOME_CHANGED);
+    }
+    if (first.from != first.to && c->old_host[0] == '\0') {
+        return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
+    }
+    for (struct walk w = first; walk_next(a, &w);) {
+        order(a, (struct bytes){w.name, w.size}, &w.owner, w.to, REPAIR_NONE, NULL);
+    }
+    return a->rows->failed;
 }
 
 enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)

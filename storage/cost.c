@@ -54,6 +54,9 @@ uint32_t command_cost(const Mq__Command *c, size_t size)
         case MQ__COMMAND__BODY_QUEUE_OUTCOME:
             rows += c->queue_outcome->n_events * 2 * CHANGE_ROWS;
             break;
+        case MQ__COMMAND__BODY_HOME_MOVE:
+            rows += REPORT_SCAN_MAX; /* the sender does not say how many users the shard has */
+            break;
         case MQ__COMMAND__BODY_SESSION_CLOSE:
             rows += SESSION_WINDOW * CHANGE_ROWS; /* its answers */
             break;

@@ -102,7 +102,6 @@ void query_each_owner(struct query *q, struct bytes after, query_owner_fn *each,
     struct bytes key;
     struct bytes value;
     struct owner_row owner;
-    uint64_t scanned = 0;
     enum status s = q->failed == OK ? env_cursor_open(q->txn, TABLE_OWNER, &owners) : q->failed;
     if (s != OK) {
         query_fail(q, s);
@@ -116,8 +115,7 @@ void query_each_owner(struct query *q, struct bytes after, query_owner_fn *each,
     for (; s == OK && q->failed == OK; s = env_cursor_next(owners, &key, &value)) {
         query_fail(q, owner_row_decode(value, &owner));
         bool room = q->failed == OK && each(q, key, &owner, arg);
-        scanned += 1 + owner.mailboxes;
-        if (q->failed == OK && (!room || scanned >= OWNERS_SCAN_MAX)) {
+        if (q->failed == OK && (!room || ++q->scanned >= OWNERS_SCAN_MAX)) {
             q->result.more = true;
             q->result.loss_after = query_data(q, key);
             break;
@@ -411,6 +409,8 @@ static enum status dispatch(struct query *q, const Mq__Query *c)
             return query_loss(q, c->loss);
         case MQ__QUERY__BODY_HOMES:
             return query_homes(q, c->homes);
+        case MQ__QUERY__BODY_HOLDINGS:
+            return query_holdings(q, c->holdings);
         case MQ__QUERY__BODY_SETTINGS:
             return query_settings(q);
         case MQ__QUERY__BODY__NOT_SET:

@@ -1,8 +1,13 @@
 /* Which users of a shard have their home in which store (storage/apply_home.c). Each feed asks
- * every few seconds what has changed. So one row of the shard answers when nothing has. */
+ * every few seconds what has changed. So one row of the shard answers when nothing has.
+ *
+ * The plans of clusterctl also ask what each store has of these users. */
 #include <string.h>
 
+#include "proto/states.h"
 #include "storage/query_state.h"
+
+#define USER_STORES_MAX 64u /* the sums leave out further stores of one user */
 
 struct listing {
     const Mq__QueryHomes *asked;
@@ -31,15 +36,15 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
 }
 
 /* 0: the store has no such users. */
-static uint32_t find_store(struct query *q, const Mq__QueryHomes *c)
+static uint32_t find_store(struct query *q, const char *text, bool copies)
 {
     struct store_row store;
     struct bytes value;
-    struct key name = key_text('n', apply_text(c->store));
+    struct key name = key_text('n', apply_text(text));
     uint32_t number =
         query_get(q, TABLE_STORE, &name, &value) && value.size == 4 ? get_le32(value.data) : 0;
     bool some = number != 0 && query_store_state(q, number, &store) &&
-                (store.moves > 0 || store.homes > 0 || c->copies);
+                (store.moves > 0 || store.homes > 0 || copies);
     return some ? number : 0;
 }
 
@@ -69,11 +74,116 @@ enum status query_homes(struct query *q, const Mq__QueryHomes *c)
     if (strlen(c->store) > STORE_BYTES_MAX || c->after.len > USER_BYTES_MAX) {
         return STATUS_INVALID;
     }
-    l.store = c->store[0] != '\0' ? find_store(q, c) : 0;
+    l.store = c->store[0] != '\0' ? find_store(q, c->store, c->copies) : 0;
     q->result.homes = query_alloc(q, l.limit * sizeof(*q->result.homes));
     bool changed = query_store_state(q, 0, &shard) && shard.homes_ms >= c->changed_ms;
     if (changed && (l.store != 0 || c->store[0] == '\0')) {
         query_each_owner(q, apply_data(c->after), add_home, &l);
+    }
+    return OK;
+}
+
+/* ---- holdings ---- */
+
+struct sums {
+    Mq__UserHoldings *user;
+    uint32_t numbers[USER_STORES_MAX];
+    Mq__StoreHolding *stores[USER_STORES_MAX];
+};
+
+static Mq__StoreHolding *holding_of(struct query *q, struct sums *s, uint32_t store)
+{
+    size_t i = 0;
+    while (i < s->user->n_stores && s->numbers[i] != store) {
+        i++;
+    }
+    if (i < s->user->n_stores) {
+        return s->stores[i];
+    }
+    Mq__StoreHolding *x = i < USER_STORES_MAX ? query_alloc(q, sizeof(*x)) : NULL;
+    if (x != NULL) {
+        mq__store_holding__init(x);
+        x->store = query_store_name(q, store);
+        s->numbers[i] = store;
+        s->stores[s->user->n_stores++] = x;
+    }
+    return x;
+}
+
+static bool add_mailbox(struct query *q, const struct mailbox_row *m, void *arg)
+{
+    struct sums *s = arg;
+    s->user->mailboxes++;
+    s->user->messages += m->current.messages;
+    s->user->held_messages += m->held_messages;
+    for (const struct cursor_row *c = m->cursors; c < m->cursors + m->cursor_count; c++) {
+        Mq__StoreHolding *x = mailbox_cursor_live(m, c) ? holding_of(q, s, c->store) : NULL;
+        if (x == NULL) {
+            continue;
+        }
+        x->mailboxes++;
+        x->messages += c->messages;
+        x->damaged += c->damaged;
+        x->diverged += c->diverged;
+        x->sole_messages += c->sole_messages;
+        if (c->missing_ms != 0 && (x->missing_ms == 0 || c->missing_ms < x->missing_ms)) {
+            x->missing_ms = c->missing_ms;
+        }
+    }
+    return true;
+}
+
+static void add_holdings(struct query *q, struct bytes user, const struct owner_row *owner)
+{
+    Mq__UserHoldings *u = query_alloc(q, sizeof(*u));
+    struct sums s = {.user = u};
+    if (u == NULL) {
+        return;
+    }
+    mq__user_holdings__init(u);
+    u->user = query_string(q, user);
+    u->home = query_make_home(q, &owner->home);
+    query_each_mailbox(q, owner->number, (ProtobufCBinaryData){0, NULL}, add_mailbox, &s);
+    u->stores = query_alloc(q, (u->n_stores + 1) * sizeof(*u->stores));
+    if (u->stores != NULL) {
+        memcpy(u->stores, s.stores, u->n_stores * sizeof(*u->stores));
+        q->result.holdings[q->result.n_holdings++] = u;
+    }
+}
+
+struct choice {
+    uint32_t store; /* 0: any */
+    bool repairs;
+};
+
+static bool add_chosen(struct query *q, struct bytes user, const struct owner_row *owner, void *arg)
+{
+    const struct choice *c = arg;
+    const struct home *h = &owner->home;
+    if (owner->stage == OWNER_LIVES && (h->store != 0 || h->next != 0) &&
+        (c->store == 0 || h->store == c->store) && (!c->repairs || h->repair != REPAIR_NONE)) {
+        add_holdings(q, user, owner);
+    }
+    return query_room(q, q->result.n_holdings, QUERY_ROWS_MAX);
+}
+
+enum status query_holdings(struct query *q, const Mq__QueryHoldings *c)
+{
+    struct owner_row owner;
+    if (strlen(c->store) > STORE_BYTES_MAX || c->after.len > USER_BYTES_MAX) {
+        return STATUS_INVALID;
+    }
+    q->result.holdings = query_alloc(q, QUERY_ROWS_MAX * sizeof(*q->result.holdings));
+    if (c->user[0] != '\0') {
+        enum status s = query_owner_row(q, c->user, &owner);
+        if (s == OK && q->failed == OK) {
+            add_holdings(q, apply_text(c->user), &owner);
+        }
+        return s;
+    }
+    struct choice choice = {c->store[0] != '\0' ? find_store(q, c->store, false) : 0, c->repairs};
+    if (choice.store != 0 || c->store[0] == '\0') {
+        query_each_owner(q, apply_data(c->after), add_chosen, &choice);
     }
     return OK;
 }

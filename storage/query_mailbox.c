@@ -123,10 +123,9 @@ static bool is_visible(const struct query *q, const struct mailbox_row *m)
     return q->reader == NULL || q->reader_copies || has_mailbox(m, q->reader_store);
 }
 
-/* Calls each() for the mailboxes of one owner behind `after`. each() returns false to stop. */
-static void each_mailbox(struct query *q, uint32_t owner, ProtobufCBinaryData after,
-                         bool (*each)(struct query *q, const struct mailbox_row *m, void *arg),
-                         void *arg)
+void query_each_mailbox(struct query *q, uint32_t owner, ProtobufCBinaryData after,
+                        bool (*each)(struct query *q, const struct mailbox_row *m, void *arg),
+                        void *arg)
 {
     struct env_cursor *rows;
     struct bytes key;
@@ -148,6 +147,7 @@ static void each_mailbox(struct query *q, uint32_t owner, ProtobufCBinaryData af
         if (resumed && key.size == from.size && memcmp(key.data, from.data, key.size) == 0) {
             continue;
         }
+        q->scanned++;
         query_fail(q, mailbox_row_decode(key, value, &m));
         if (q->failed != OK || (is_visible(q, &m) && !each(q, &m, arg))) {
             break;
@@ -187,7 +187,7 @@ enum status query_mailboxes(struct query *q, const Mq__QueryMailboxes *c)
     q->result.home = query_make_home(q, &owner.home);
     q->result.mailboxes = query_alloc(q, l.limit * sizeof(*q->result.mailboxes));
     if (q->failed == OK) {
-        each_mailbox(q, owner.number, c->after, list_one, &l);
+        query_each_mailbox(q, owner.number, c->after, list_one, &l);
     }
     return OK;
 }
@@ -241,7 +241,7 @@ static enum status query_named(struct query *q, const Mq__QueryMailbox *c)
     enum status s = query_owner_row(q, c->user, &owner);
     if (s == OK && q->failed == OK) {
         struct named n = {c->user, apply_text(c->name), owner.home.store};
-        each_mailbox(q, owner.number, (ProtobufCBinaryData){0, NULL}, find_named, &n);
+        query_each_mailbox(q, owner.number, (ProtobufCBinaryData){0, NULL}, find_named, &n);
     }
     return s != OK ? s : q->result.n_mailboxes == 0 ? STATUS_NOT_FOUND : OK;
 }
@@ -577,9 +577,10 @@ static bool is_wanted(struct query *q, const struct owner_row *owner, uint32_t s
 {
     bool wanted = false;
     if (store == 0) {
+        q->scanned += owner->mailboxes;
         query_fail(q, user_should_end(q->txn, owner, q->system.time_ms, &wanted));
     } else {
-        each_mailbox(q, owner->number, (ProtobufCBinaryData){0, NULL}, seek_store, &store);
+        query_each_mailbox(q, owner->number, (ProtobufCBinaryData){0, NULL}, seek_store, &store);
         wanted = store == 0;
     }
     return q->failed == OK && wanted;
@@ -638,6 +639,6 @@ enum status query_cursors(struct query *q, const Mq__QueryCursors *c)
         list_users(q, l.store, c);
         return OK;
     }
-    each_mailbox(q, owner, c->after, list_cursor, &l);
+    query_each_mailbox(q, owner, c->after, list_cursor, &l);
     return OK;
 }

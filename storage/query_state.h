@@ -20,6 +20,7 @@ struct query {
     struct db_position position;
     struct system_row system;
     size_t bytes;       /* about, of the rows so far */
+    uint64_t scanned;   /* users and mailboxes, for OWNERS_SCAN_MAX */
     enum status failed; /* of the environment: sticky */
     Mq__QueryResult result;
 };
@@ -52,6 +53,10 @@ typedef bool query_owner_fn(struct query *q, struct bytes user, const struct own
 /* Calls each() for the users behind `after`, in the order of their names. A page also ends after
  * OWNERS_SCAN_MAX users and mailboxes. Then the result says where the next page begins. */
 void query_each_owner(struct query *q, struct bytes after, query_owner_fn *each, void *arg);
+/* Calls each() for the mailboxes of one owner behind `after`. each() returns false to stop. */
+void query_each_mailbox(struct query *q, uint32_t owner, ProtobufCBinaryData after,
+                        bool (*each)(struct query *q, const struct mailbox_row *m, void *arg),
+                        void *arg);
 char *query_store_name(struct query *q, uint32_t number);
 /* The state of a store with its sums (number 0: the sums of the shard). False: the store is
  * unknown, or the query has failed. */
@@ -61,6 +66,7 @@ bool query_store_state(struct query *q, uint32_t number, struct store_row *out_r
 Mq__Home *query_make_home(struct query *q, const struct home *row);
 /* These refuse with INVALID, MOVED, NOT_FOUND or RESYNC, and fail as query.h says. */
 enum status query_homes(struct query *q, const Mq__QueryHomes *c);
+enum status query_holdings(struct query *q, const Mq__QueryHoldings *c);
 enum status query_mailboxes(struct query *q, const Mq__QueryMailboxes *c);
 enum status query_mailbox(struct query *q, const Mq__QueryMailbox *c);
 enum status query_messages(struct query *q, const Mq__QueryMessages *c);

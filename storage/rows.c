@@ -526,6 +526,9 @@ void rows_owner_forget(struct rows *r, struct bytes user)
 
 uint32_t rows_store_find(struct rows *r, struct bytes store)
 {
+    if (store.size > STORE_BYTES_MAX) {
+        return 0;
+    }
     struct key k = key_text('n', store);
     struct bytes value;
     return rows_get(r, TABLE_STORE, &k, &value) && value.size == 4 ? get_le32(value.data) : 0;

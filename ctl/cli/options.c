@@ -23,7 +23,7 @@ const struct option_row option_rows[] = {
         "carry out without a question: repeat the first argument here, or else the store"),
     ROW("reason", 0, true, OPTION_TEXT, reason, "TEXT", "why you do this; it is recorded"),
     ROW("timeout", 0, true, OPTION_DURATION, timeout_ms, "TIME",
-        "give up after this time (default 10s; more for slow commands, such as verify)"),
+        "give up after this time without progress (default 10s; more for slow commands)"),
     ROW("no-color", 0, true, OPTION_YES, no_color, NULL, "no colours"),
     ROW("quiet", 'q', true, OPTION_YES, quiet, NULL, "print nothing but the answer"),
     ROW("verbose", 'v', true, OPTION_YES, verbose, NULL,

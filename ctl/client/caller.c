@@ -1,6 +1,6 @@
-/* The caller has one connection and one request at a time. connect(2) and everything after it is
- * non-blocking and has one deadline. Only the name look-up blocks: getaddrinfo waits as long as the
- * resolver takes. */
+/* The caller has one connection, and one request or one burst at a time. connect(2) and everything
+ * after it is non-blocking and has one deadline. Only the name look-up blocks: getaddrinfo waits as
+ * long as the resolver takes. */
 #include "ctl/client/caller.h"
 
 #include <errno.h>
@@ -704,4 +704,45 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
             pause_ms(CALLER_PAUSE_MS, deadline_at_ms);
         }
     }
+}
+
+/* ---- bursts ---- */
+
+static void on_burst_done(struct client_request *r)
+{
+    struct burst_call *call = r->arg;
+    bool applied = r->outcome == MQ__OUTCOME__OUTCOME_APPLIED;
+    if (applied && buffer_append(&call->result, r->result.data, r->result.size) != OK) {
+        call->outcome = MQ__OUTCOME__OUTCOME_UNKNOWN;
+    } else if (applied || call->outcome != MQ__OUTCOME__OUTCOME_UNKNOWN) {
+        call->outcome = r->outcome;
+    }
+}
+
+void caller_burst(struct caller *c, struct burst_call *calls, size_t n, uint64_t deadline_at_ms)
+{
+    uint64_t now = caller_now_ms(), until = attempt_until(c, CALL_REPEAT, deadline_at_ms);
+    struct client_request *requests =
+        c->client_open && n > 0 && now < until ? calloc(n, sizeof(*requests)) : NULL;
+    enum status s = OK;
+    if (requests == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < n && s == OK; i++) {
+        if (calls[i].outcome != MQ__OUTCOME__OUTCOME_APPLIED) {
+            requests[i] = (struct client_request){.header = calls[i].header,
+                                                  .payload = calls[i].payload,
+                                                  .deadline_ms = (uint32_t)(until - now),
+                                                  .done = on_burst_done,
+                                                  .arg = &calls[i]};
+            s = client_submit(&c->client, now, &requests[i]);
+        }
+    }
+    while (s == OK && c->client.requests_n > 0) {
+        s = turn(c, until);
+    }
+    if (s != OK) {
+        disconnect(c, "the connection was lost"); /* completes the requests */
+    }
+    free(requests);
 }

@@ -52,6 +52,17 @@ void caller_close(struct caller *c);
 enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct bytes payload,
                         unsigned flags, uint64_t deadline_at_ms, struct call_answer *out_answer,
                         struct error *e);
+
+struct burst_call {
+    Mq__RequestHeader header;
+    struct bytes payload; /* borrowed */
+    Mq__Outcome outcome;  /* of the last attempt; zero before the first */
+    struct buffer result; /* of an applied call; the owner frees it */
+};
+/* Sends all calls that are not applied yet to the present node at once, and waits for the answers.
+ * It repeats nothing, and does nothing without a connection. The calls must be safe to repeat. An
+ * UNKNOWN outcome stays until the call is applied. */
+void caller_burst(struct caller *c, struct burst_call *calls, size_t n, uint64_t deadline_at_ms);
 unsigned caller_nodes_n(const struct caller *c);
 /* The node, counted from 0, that the next call tries first. It is the node that answered last, or
  * the one after the node that failed last. */

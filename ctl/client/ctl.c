@@ -1,5 +1,6 @@
 #include "ctl/client/ctl.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "proto/unpack.h"
 
 #define TELL_MS  1000u
+#define SHOWN_MS 1000u /* between two lines of progress */
 #define GRACE_MS 2000u /* over --timeout, until the process ends by force */
 
 /* ---- the answer ---- */
@@ -101,7 +103,9 @@ enum exit_code ctl_report(struct ctl *c, enum status status)
     } else if (s->code == EXIT_REFUSED || s->code == EXIT_PLAN_STALE) {
         bool writes = command != NULL && (command->marks & COMMAND_NEEDS_LEADER) != 0;
         fprintf(c->err, "REFUSED %s: %s%s\n", status_name(status), c->error.text,
-                writes ? ". Nothing changed" : "");
+                c->changed ? ". Other users may have changed. Repeat the command for the rest"
+                : writes   ? ". Nothing changed"
+                           : "");
     } else if (status != OK) {
         fprintf(c->err, "clusterctl: %s\n", c->error.text);
     }
@@ -125,19 +129,38 @@ static enum status refusal(struct ctl *c, const struct call_answer *a)
                       hint ? c->hint : "");
 }
 
+static bool asks_shard(const Mq__RequestHeader *h)
+{
+    return h->op == MQ__OP__OP_QUERY && h->user[0] == '\0' && h->shard < SHARDS_MAX;
+}
+
+enum status ctl_call_packed(struct ctl *c, Mq__RequestHeader *header, struct bytes payload,
+                            unsigned flags)
+{
+    c->answer = (struct call_answer){0};
+    c->answers++;
+    enum status s =
+        caller_call(c->caller, header, payload, flags, c->deadline_at_ms, &c->answer, &c->error);
+    if (s != OK || c->answer.outcome != MQ__OUTCOME__OUTCOME_APPLIED) {
+        return s != OK ? s : refusal(c, &c->answer);
+    }
+    if (asks_shard(header) && header->consistency == MQ__CONSISTENCY__LINEARIZABLE) {
+        c->confirmed[header->shard].epoch = c->answer.epoch;
+        c->confirmed[header->shard].index = c->answer.index;
+    }
+    return OK;
+}
+
 enum status ctl_call(struct ctl *c, Mq__RequestHeader *header, const ProtobufCMessage *m,
                      unsigned flags)
 {
     struct block *packed = pack_block(m);
-    c->answer = (struct call_answer){0};
     if (packed == NULL) {
         return ctl_refuse(c, STATUS_NO_MEMORY, "out of memory");
     }
-    enum status s = caller_call(c->caller, header, (struct bytes){packed->data, packed->size},
-                                flags, c->deadline_at_ms, &c->answer, &c->error);
+    enum status s = ctl_call_packed(c, header, (struct bytes){packed->data, packed->size}, flags);
     block_unref(packed);
-    return s != OK || c->answer.outcome == MQ__OUTCOME__OUTCOME_APPLIED ? s
-                                                                        : refusal(c, &c->answer);
+    return s;
 }
 
 void ctl_tell(struct ctl *c, Mq__RequestHeader *header, const ProtobufCMessage *m)
@@ -164,6 +187,19 @@ static Mq__RequestHeader header_of(Mq__Op op, const char *user, uint32_t shard)
     return header;
 }
 
+Mq__RequestHeader ctl_header(const struct ctl *c, Mq__Op op, const char *user, uint32_t shard)
+{
+    Mq__RequestHeader header = header_of(op, user, shard);
+    if (asks_shard(&header)) {
+        header.min_epoch = c->confirmed[shard].epoch;
+        header.min_index = c->confirmed[shard].index;
+    }
+    if (op == MQ__OP__OP_QUERY && (c->arguments.options.local || header.min_index != 0)) {
+        header.consistency = MQ__CONSISTENCY__LOCAL;
+    }
+    return header;
+}
+
 static enum status ask(struct ctl *c, Mq__RequestHeader header, Mq__Query *query, bool local,
                        unsigned flags, Mq__QueryResult **out_result)
 {
@@ -181,6 +217,19 @@ enum status ctl_query(struct ctl *c, const char *user, uint32_t shard, Mq__Query
     bool local = c->arguments.options.local;
     return ask(c, header_of(MQ__OP__OP_QUERY, user, shard), query, local,
                local ? CALL_THIS_NODE : 0u, out_result);
+}
+
+enum status ctl_query_more(struct ctl *c, const char *user, uint32_t shard, Mq__Query *query,
+                           Mq__QueryResult **out_result)
+{
+    Mq__RequestHeader header = ctl_header(c, MQ__OP__OP_QUERY, user, shard);
+    ctl_progress(c);
+    if (header.min_index == 0) {
+        return ctl_query(c, user, shard, query, out_result);
+    }
+    enum status s = ask(c, header, query, true, 0, out_result);
+    c->answer.age_ms = 0; /* the answer is newer than the start of the command */
+    return s;
 }
 
 enum status ctl_admin(struct ctl *c, uint32_t shard, Mq__Admin *admin, unsigned flags,
@@ -342,8 +391,27 @@ void ctl_limit_time(const struct ctl *c)
                      "still succeed\n");
 }
 
+void ctl_progress(struct ctl *c)
+{
+    uint64_t now = caller_now_ms();
+    if (c->patience_ms == 0) {
+        return;
+    }
+    c->deadline_at_ms = now + c->patience_ms;
+    ctl_limit_time(c);
+    if (now >= c->shown_ms + SHOWN_MS && !c->arguments.options.quiet) {
+        char doing[sizeof(c->doing)];
+        memcpy(doing, c->doing, sizeof(doing));
+        text_clean(doing);
+        fprintf(c->err, "clusterctl: still working, %" PRIu64 " answers so far%s%s\n", c->answers,
+                doing[0] != '\0' ? ": " : "", doing);
+        c->shown_ms = now;
+    }
+}
+
 void ctl_endless(struct ctl *c)
 {
+    c->patience_ms = 0;
     c->deadline_at_ms = UINT64_MAX;
     time_limit_start(0, EXIT_HEALTHY, "");
 }

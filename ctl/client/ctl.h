@@ -44,7 +44,14 @@ struct ctl {
     struct ctl_config config;
     struct caller *caller;
     uint64_t deadline_at_ms;
-    struct call_answer answer;      /* of the last call; the screen names it as its source */
+    uint64_t patience_ms; /* from each progress to the deadline; 0: the deadline stays */
+    uint64_t shown_ms;    /* the start of the run, or its last line of progress */
+    uint64_t answers;     /* for that line */
+    bool changed;         /* a part of the command is applied, or may be */
+    struct {
+        uint64_t epoch, index;
+    } confirmed[SHARDS_MAX];   /* of the last linearizable query to each shard; index 0: none */
+    struct call_answer answer; /* of the last call; the screen names it as its source */
     Mq__QueryResult *layout_result; /* once asked for */
     struct cluster_view *view;      /* of the last status_fetch */
     char doing[256];                /* put before a refusal: "user li", "mailbox INBOX of li" */
@@ -61,6 +68,9 @@ struct ctl {
 enum status ctl_connect(struct ctl *c);
 /* Ends the process by force if it still runs a little after deadline_at_ms. */
 void ctl_limit_time(const struct ctl *c);
+/* A long command has got further, and has more to do. The time limit begins again, and standard
+ * error gets a line with c->doing about once a second. */
+void ctl_progress(struct ctl *c);
 /* From here on there is no deadline. */
 void ctl_endless(struct ctl *c);
 
@@ -77,12 +87,21 @@ enum exit_code ctl_report(struct ctl *c, enum status s);
 /* A call that the cluster must apply. The payload of its answer is in c->answer. */
 enum status ctl_call(struct ctl *c, Mq__RequestHeader *header, const ProtobufCMessage *m,
                      unsigned flags);
+enum status ctl_call_packed(struct ctl *c, Mq__RequestHeader *header, struct bytes payload,
+                            unsigned flags);
 /* A call to the present node whose failure does not matter. It waits a second at most. */
 void ctl_tell(struct ctl *c, Mq__RequestHeader *header, const ProtobufCMessage *m);
-/* The next three are calls for `user`, or for `shard` if the user is NULL or empty. The caller
+/* The next ones are calls for `user`, or for `shard` if the user is NULL or empty. The caller
  * frees *out_result. A query is linearizable; with --local the node answers from its own state. */
 enum status ctl_query(struct ctl *c, const char *user, uint32_t shard, Mq__Query *query,
                       Mq__QueryResult **out_result);
+/* For the later queries of a long reading; it counts as progress. Without a user, the node answers
+ * from a state that is at least as new as that of the last ctl_query() to this shard. That spares
+ * the round trip to a majority. */
+enum status ctl_query_more(struct ctl *c, const char *user, uint32_t shard, Mq__Query *query,
+                           Mq__QueryResult **out_result);
+/* The header of a request, as ctl_query_more(), ctl_admin() and ctl_submit() make it. */
+Mq__RequestHeader ctl_header(const struct ctl *c, Mq__Op op, const char *user, uint32_t shard);
 /* out_result may be NULL. */
 enum status ctl_admin(struct ctl *c, uint32_t shard, Mq__Admin *admin, unsigned flags,
                       Mq__AdminResult **out_result);

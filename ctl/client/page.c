@@ -42,6 +42,8 @@ static bool advance(struct pages *p)
             return after_key(p, r->loss_after, &q->loss->after);
         case MQ__QUERY__BODY_HOMES:
             return after_key(p, r->loss_after, &q->homes->after);
+        case MQ__QUERY__BODY_HOLDINGS:
+            return after_key(p, r->loss_after, &q->holdings->after);
         case MQ__QUERY__BODY_QUEUE_ITEMS:
             return after_key(p, r->queue_after, &q->queue_items->after);
         case MQ__QUERY__BODY_MAILBOXES:
@@ -80,8 +82,15 @@ bool pages_next(struct pages *p)
             ctl_refuse(p->c, STATUS_INTERNAL, "%s: the answer cannot be read", p->c->answer.node);
         return false;
     }
-    (void)pages_end(p);
-    p->status = ctl_query(p->c, p->user, p->shard, p->query, &p->page);
+    if (p->page != NULL) {
+        (void)pages_end(p);
+        p->status = ctl_query_more(p->c, p->user, p->shard, p->query, &p->page);
+    } else if (p->first != NULL) {
+        p->page = p->first;
+        p->first = NULL;
+    } else {
+        p->status = ctl_query(p->c, p->user, p->shard, p->query, &p->page);
+    }
     return p->status == OK;
 }
 

@@ -6,13 +6,14 @@
  *   }
  *   return pages_end(&p);
  *
- * Each page is read at its own position of the log. A change between two pages may be missed. */
+ * Each page is read at its own position of the log. A change between two pages may be missed.
+ * Each further page is progress (ctl_query_more). */
 #ifndef MQ_CTL_CLIENT_PAGE_H
 #define MQ_CTL_CLIENT_PAGE_H
 
 #include "ctl/client/ctl.h"
 
-#define PAGE_ROWS         500u
+#define PAGE_ROWS         1000u
 #define PAGE_POSITION_MAX 512u
 
 struct pages {
@@ -20,7 +21,8 @@ struct pages {
     struct ctl *c;
     const char *user;
     uint32_t shard;
-    Mq__Query *query; /* gets the position of each page, which may point into this struct */
+    Mq__Query *query;       /* gets the position of each page, which may point into this struct */
+    Mq__QueryResult *first; /* taken: the first page, from a burst. NULL: it is asked for */
 
     Mq__QueryResult *page; /* valid until the next call */
     enum status status;    /* the caller may set a failure, which ends the reading */

@@ -73,39 +73,26 @@ static void show_store(const Mq__StatusView *v, const struct store_sums *sums,
     }
 }
 
-struct listing {
-    struct ctl *c;
-    struct screen *s;
-};
-
-static enum status show_progress(struct listing *l, const Mq__Home *h)
+static enum status show_repair(void *arg, const struct subject *u, const Mq__LayoutShard *shard)
 {
     char span[SPAN_TEXT_SIZE];
-    struct subject u;
+    struct screen *s = arg;
+    json_t *rows = json_object_get(s->data, "repairs");
     uint64_t left = 0;
-    enum status status = home_look(l->c, h->user, &u);
-    for (unsigned i = 0; i < u.stores; i++) {
-        left += u.messages - u.of[i].messages;
-    }
-    screen_note(l->s, "the %s of %s has run for %s. %s%s",
-                u.undeletes ? "undelete" : words_repair(h->repair), h->user,
-                age_format(clock_wall_ms(&clock_system), h->repair_ms, span),
-                left > 0 ? "The stores differ in " : "The feeds are not done yet",
-                left > 0 ? COUNT(left, "message", "messages") : "");
-    return status;
-}
-
-static enum status show_repair(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
-{
-    struct listing *l = arg;
-    json_t *rows = json_object_get(l->s->data, "repairs");
     (void)shard;
-    if (h->repair == REPAIR_NONE) {
-        return OK;
-    }
     json_array_append_new(
-        rows, json_pack("{s:o, s:s}", "user", json_text(h->user), "kind", words_repair(h->repair)));
-    return json_array_size(rows) <= REPAIRS_SHOWN ? show_progress(l, h) : OK;
+        rows, json_pack("{s:o, s:s}", "user", json_text(u->user), "kind", words_repair(u->repair)));
+    for (unsigned i = 0; i < u->stores; i++) {
+        left += u->messages - u->of[i].messages;
+    }
+    if (json_array_size(rows) <= REPAIRS_SHOWN) {
+        screen_note(s, "the %s of %s has run for %s. %s%s",
+                    u->undeletes ? "undelete" : words_repair(u->repair), u->user,
+                    age_format(clock_wall_ms(&clock_system), u->repair_ms, span),
+                    left > 0 ? "The stores differ in " : "The feeds are not done yet",
+                    left > 0 ? COUNT(left, "message", "messages") : "");
+    }
+    return OK;
 }
 
 static void show(const struct cluster_view *v, const struct store_sums *sums, struct screen *s)
@@ -134,7 +121,7 @@ enum status run_copy_status(struct ctl *c)
     screen_set(s, "repairs", json_array());
     enum status status = status_fetch(c, STATUS_EXPLAIN_NOTHING);
     status = status == OK ? store_sums_fetch(c, false, &sums) : status;
-    status = status == OK ? homes_each(c, NULL, show_repair, &(struct listing){c, s}) : status;
+    status = status == OK ? home_look_each(c, NULL, true, show_repair, s) : status;
     if (status == OK) {
         show(c->view, &sums, s);
         s->code = s->severity >= SEVERITY_YELLOW ? EXIT_DEGRADED : EXIT_HEALTHY;

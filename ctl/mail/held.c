@@ -1,12 +1,12 @@
 /* clusterctl held list: the mail that stores have lost by accident, and that the record keeps until
  * somebody has looked.
  *
- * clusterctl held release [USER] accepts the loss, for a user or for all users of a store. It
- * accepts the deletions of one mailbox after the other. */
+ * clusterctl held release [USER] accepts the loss, for a user or for all users of a store. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/clock.h"
+#include "ctl/client/burst.h"
 #include "ctl/client/page.h"
 #include "ctl/client/plan.h"
 
@@ -165,17 +165,16 @@ static enum status release_apply(struct plan *p, void *arg)
     struct held *h = arg;
     Mq__MailboxAttributes body = MQ__MAILBOX_ATTRIBUTES__INIT;
     Mq__Command command = COMMAND_OF(MAILBOX_ATTRIBUTES, mailbox_attributes, &body);
-    enum status s = OK;
+    struct burst b = {.c = p->c};
     body.release = true;
-    for (struct held_mailbox *x = h->of; s == OK && x < h->of + h->n; x++) {
+    for (struct held_mailbox *x = h->of; b.status == OK && x < h->of + h->n; x++) {
         body.user = x->user;
         body.mailbox = (ProtobufCBinaryData){sizeof(x->guid.bytes), x->guid.bytes};
-        ctl_doing(p->c, "user %s", x->user);
-        s = ctl_submit(p->c, NULL, x->shard, &command);
+        (void)burst_add(&b, x->user, x->shard, &command.base);
     }
     screen_summary(p->s, "the deletion of %s in %s is accepted",
                    COUNT(h->messages, "message", "messages"), COUNT(h->n, "mailbox", "mailboxes"));
-    return s;
+    return burst_end(&b);
 }
 
 enum status run_held_release(struct ctl *c)

@@ -12,71 +12,87 @@
 #include "proto/undelete.h"
 #include "proto/words.h"
 
-static struct holding *holding_of(struct subject *u, const char *store)
+/* *out_u borrows the name from `from`. */
+static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
 {
-    for (unsigned i = 0; i < u->stores; i++) {
-        if (strcmp(u->of[i].store, store) == 0) {
-            return &u->of[i];
-        }
-    }
-    if (u->stores == STORES_SHOWN) {
-        return NULL;
-    }
-    struct holding *s = &u->of[u->stores++];
-    *s = (struct holding){0};
-    snprintf(s->store, sizeof(s->store), "%s", store);
-    return s;
-}
-
-static void take_mailbox(struct subject *u, const Mq__Mailbox *m)
-{
-    u->mailboxes++;
-    u->messages += m->messages;
-    u->held += m->held_messages;
-    for (size_t i = 0; i < m->n_stores; i++) {
-        const Mq__StoreCursor *c = m->stores[i];
-        struct holding *s = holding_of(u, c->store);
-        if (s == NULL) {
-            return;
-        }
-        s->mailboxes++;
-        s->messages += c->messages - c->damaged;
-        u->damaged += c->damaged;
-        s->diverged += c->diverged;
-        s->stranded += c->sole_messages + c->diverged;
-        if (c->missing_ms != 0 && (s->missing_ms == 0 || c->missing_ms < s->missing_ms)) {
-            s->missing_ms = c->missing_ms;
-        }
-    }
-}
-
-static void take_home(struct subject *u, const Mq__Home *h)
-{
-    if (h != NULL) {
-        snprintf(u->home, sizeof(u->home), "%s", h->store);
-        snprintf(u->next, sizeof(u->next), "%s", h->next);
-        u->generation = h->generation;
-        u->since_ms = h->since_ms;
-        u->repair = h->repair;
-        u->undeletes = h->repair != REPAIR_NONE && undelete_decode(h->undelete).since_ms != 0;
+    static const Mq__Home none = MQ__HOME__INIT;
+    const Mq__Home *h = from->home != NULL ? from->home : &none;
+    struct subject *u = out_u;
+    u->user = from->user;
+    snprintf(u->home, sizeof(u->home), "%s", h->store);
+    snprintf(u->next, sizeof(u->next), "%s", h->next);
+    u->generation = h->generation;
+    u->since_ms = h->since_ms;
+    u->repair = h->repair;
+    u->repair_ms = h->repair_ms;
+    u->undeletes = h->repair != REPAIR_NONE && undelete_decode(h->undelete).since_ms != 0;
+    u->mailboxes = from->mailboxes;
+    u->messages = from->messages;
+    u->held = from->held_messages;
+    u->damaged = 0;
+    for (u->stores = 0; u->stores < from->n_stores && u->stores < STORES_SHOWN; u->stores++) {
+        const Mq__StoreHolding *x = from->stores[u->stores];
+        u->of[u->stores] = (struct holding){.mailboxes = x->mailboxes,
+                                            .messages = x->messages - x->damaged,
+                                            .diverged = x->diverged,
+                                            .stranded = x->sole_messages + x->diverged,
+                                            .missing_ms = x->missing_ms};
+        snprintf(u->of[u->stores].store, NAME_SIZE, "%s", x->store);
+        u->damaged += x->damaged;
     }
 }
 
 enum status home_look(struct ctl *c, const char *user, struct subject *out_u)
 {
-    Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
-    Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &body);
-    struct pages p = {.c = c, .user = user, .query = &query};
-    *out_u = (struct subject){.user = user};
+    Mq__QueryHoldings body = MQ__QUERY_HOLDINGS__INIT;
+    Mq__Query query = QUERY_OF(HOLDINGS, holdings, &body);
+    Mq__QueryResult *result;
     body.user = (char *)(uintptr_t)user;
     ctl_doing(c, "user %.200s", user);
+    if (user[0] == '\0') {
+        return ctl_refuse(c, STATUS_INVALID, "the name of a user cannot be empty");
+    }
+    if (ctl_query(c, user, 0, &query, &result) != OK) {
+        return c->error.status;
+    }
+    bool found = result->n_holdings == 1;
+    if (found) {
+        take_user(result->holdings[0], out_u);
+        out_u->user = user;
+    }
+    mq__query_result__free_unpacked(result, NULL);
+    return found ? OK : ctl_refuse(c, STATUS_INTERNAL, "the node's answer cannot be read");
+}
+
+struct look {
+    Mq__QueryHoldings asked;
+    each_subject *each;
+    void *arg;
+};
+
+static enum status look_in_shard(struct ctl *c, const Mq__LayoutShard *shard, void *arg)
+{
+    const struct look *l = arg;
+    Mq__QueryHoldings body = l->asked;
+    Mq__Query query = QUERY_OF(HOLDINGS, holdings, &body);
+    struct pages p = {.c = c, .shard = shard->shard, .query = &query};
+    struct subject u;
     while (pages_next(&p)) {
-        take_home(out_u, p.page->home);
-        for (size_t i = 0; i < p.page->n_mailboxes; i++) {
-            take_mailbox(out_u, p.page->mailboxes[i]);
+        for (size_t i = 0; i < p.page->n_holdings && p.status == OK; i++) {
+            take_user(p.page->holdings[i], &u);
+            p.status = l->each(l->arg, &u, shard);
         }
     }
     return pages_end(&p);
+}
+
+enum status home_look_each(struct ctl *c, const char *store, bool repairs, each_subject *each,
+                           void *arg)
+{
+    struct look l = {MQ__QUERY_HOLDINGS__INIT, each, arg};
+    l.asked.store = (char *)(store != NULL ? store : "");
+    l.asked.repairs = repairs;
+    return ctl_each_shard(c, look_in_shard, &l);
 }
 
 struct holding home_holding(const struct subject *u, const char *store)
@@ -139,7 +155,7 @@ static void fill(struct screen *s, const struct subject *u)
 
 enum status run_home_show(struct ctl *c)
 {
-    struct subject u;
+    struct subject u = {0};
     struct store_ages ages;
     if (store_ages_fetch(c, false, &ages) != OK || home_look(c, c->arguments.args[0], &u) != OK) {
         store_ages_free(&ages);
@@ -217,6 +233,13 @@ enum status run_home_list(struct ctl *c)
     struct screen *s = ctl_screen(c, "homes");
     screen_table(s, "homes", columns);
     enum status status = homes_each(c, c->arguments.options.store, show_home, s);
-    screen_summary(s, "%s", COUNT(s->rows_n, "user", "users"));
+    size_t i, moving = 0;
+    json_t *row;
+    json_array_foreach(s->rows, i, row)
+    {
+        moving += json_string_length(json_object_get(row, "next")) > 0;
+    }
+    screen_summary(s, moving > 0 ? "%s, %zu of them waiting for the next home" : "%s",
+                   COUNT(json_array_size(s->rows), "user", "users"), moving);
     return status;
 }

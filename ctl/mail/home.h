@@ -20,7 +20,7 @@ struct holding {
 struct subject {
     const char *user;
     char home[NAME_SIZE], next[NAME_SIZE]; /* empty: none */
-    uint64_t generation, since_ms;
+    uint64_t generation, since_ms, repair_ms;
     uint32_t repair; /* enum repair */
     bool undeletes;  /* that is what the repair is for */
     uint64_t mailboxes, messages, held, damaged;
@@ -30,6 +30,12 @@ struct subject {
 
 /* Sums up the record of one user. user: borrowed by *out_u. */
 enum status home_look(struct ctl *c, const char *user, struct subject *out_u);
+/* u: valid for the call. */
+typedef enum status each_subject(void *arg, const struct subject *u, const Mq__LayoutShard *shard);
+/* The same, page by page, for all users who have a home. With a store, only for those whose home it
+ * is (NULL: all). repairs: only for those with an open repair. An error of `each` ends it. */
+enum status home_look_each(struct ctl *c, const char *store, bool repairs, each_subject *each,
+                           void *arg);
 /* All zero if the store has nothing of the user. */
 struct holding home_holding(const struct subject *u, const char *store);
 /* Is it unknown what this store lacks now of the user's mail at the home? */

@@ -1,7 +1,9 @@
 /* The commands that give the feeds an order for some users: clusterctl home set, repair and
  * copy seed. All have the same steps:
  *
- *   choose the users -> look at each in the record -> show the plan with a hash, or submit HomeSet
+ *   read the users in the record -> show the plan with a hash, or submit a HomeSet for each user
+ *
+ * `home set` for a whole store submits one HomeMove for each shard instead.
  *
  * They only write the order into the record. The feeds carry it out (mailhost/takeover.h,
  * mailhost/copy/repair.h). */
@@ -11,14 +13,21 @@
 
 #include "base/suggestion.h"
 #include "base/text.h"
+#include "ctl/client/burst.h"
 #include "ctl/client/page.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
-#include "ctl/mail/mailbox.h"
 #include "ctl/mail/store_age.h"
+#include "proto/home_move.h"
 #include "proto/words.h"
 
 #define USERS_SHOWN 20u /* of more, `home set` shows those who would leave mail behind */
+
+struct order { /* for one user */
+    char user[NAME_SIZE], store[NAME_SIZE];
+    uint64_t generation;
+    bool disputes; /* --good decides about some messages */
+};
 
 struct move {
     struct ctl *c;
@@ -28,14 +37,15 @@ struct move {
     bool known;         /* some user has a copy */
     struct plan *plan;
     json_t *rows;
-    struct subject user; /* the one at hand */
-    struct mover {
-        char *name;
-        char home[NAME_SIZE]; /* of a repair; empty: this user needs none */
-        uint64_t generation;
-        uint64_t disputed; /* messages, for which --good decides */
-    } * users;
-    unsigned users_n;
+    const struct subject *user; /* the one at hand */
+    uint64_t disputed;          /* its messages for which --good decides */
+    struct buffer orders;       /* of struct order */
+    struct {
+        unsigned users;
+        uint64_t seen;
+    } shards[SHARDS_MAX]; /* instead of orders: what each HomeMove changes */
+    unsigned users_n;     /* read so far */
+    bool few;             /* the plan shows each user */
     uint64_t lacks, messages;
     unsigned emptied;   /* users whose INBOX at home is gone */
     unsigned stay;      /* users for whom nothing changes */
@@ -45,41 +55,29 @@ struct move {
     bool old;       /* some count is not known now */
 };
 
-static enum status add_user(struct move *m, const char *name)
+static enum status add_order(struct move *m, const char *store)
 {
-    struct mover *users = realloc(m->users, (m->users_n + 1) * sizeof(*users));
-    m->users = users != NULL ? users : m->users;
-    char *own = users != NULL ? strdup(name) : NULL;
-    if (own == NULL) {
-        return ctl_refuse(m->c, STATUS_NO_MEMORY, "out of memory");
-    }
-    m->users[m->users_n++] = (struct mover){.name = own};
-    return OK;
-}
-
-/* A store is left as a home, seeded as a copy, and repaired as both. */
-static enum status add_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
-{
-    struct move *m = arg;
-    (void)shard;
-    bool home = strcmp(h->store, m->store) == 0;
-    return m->repair == REPAIR_RESTORE || home == (m->repair == REPAIR_NONE) ? add_user(m, h->user)
-                                                                             : OK;
+    struct order o = {.generation = m->user->generation, .disputes = m->disputed > 0};
+    snprintf(o.user, sizeof(o.user), "%s", m->user->user);
+    snprintf(o.store, sizeof(o.store), "%s", store);
+    return buffer_append(&m->orders, &o, sizeof(o)) == OK
+               ? OK
+               : ctl_refuse(m->c, STATUS_NO_MEMORY, "out of memory");
 }
 
 /* ---- messages on whose text the stores disagree ---- */
 
-/* Counts them in one mailbox. decides: also tells the record that --good is right. */
-static enum status each_dispute_in(struct move *m, struct mover *u, const Mq__Mailbox *box,
-                                   char *store, bool decides)
+/* Counts them in one mailbox. With `decides` it also tells the record that --good is right. */
+static enum status each_dispute_in(struct move *m, char *user, const Mq__Mailbox *box, char *store,
+                                   struct burst *decides)
 {
     Mq__QueryMessages asked = MQ__QUERY_MESSAGES__INIT;
     Mq__Query query = QUERY_OF(MESSAGES, messages, &asked);
     Mq__MessageRead row = MQ__MESSAGE_READ__INIT, *rows = &row;
     Mq__ReadBack body = MQ__READ_BACK__INIT;
     Mq__Command command = COMMAND_OF(READ_BACK, read_back, &body);
-    struct pages p = {.c = m->c, .user = u->name, .query = &query};
-    asked.user = body.user = u->name;
+    struct pages p = {.c = m->c, .user = user, .query = &query};
+    asked.user = body.user = user;
     asked.mailbox = body.mailbox = box->guid;
     asked.damaged = store;
     body.store = (char *)(uintptr_t)m->c->arguments.options.good;
@@ -91,26 +89,30 @@ static enum status each_dispute_in(struct move *m, struct mover *u, const Mq__Ma
         for (size_t i = 0; i < p.page->n_messages && p.status == OK; i++) {
             bool disputed = p.page->messages[i]->disputed;
             row.uid = p.page->messages[i]->message->uid;
-            u->disputed += disputed;
-            p.status = disputed && decides ? ctl_submit(m->c, u->name, 0, &command) : OK;
+            m->disputed += disputed;
+            p.status = disputed && decides != NULL
+                           ? burst_add(decides, user, BURST_BY_USER, &command.base)
+                           : OK;
         }
     }
     return pages_end(&p);
 }
 
-static enum status each_dispute(struct move *m, struct mover *u, bool decides)
+static enum status each_dispute(struct move *m, const char *name, struct burst *decides)
 {
+    char *user = (char *)(uintptr_t)name;
     Mq__QueryMailboxes asked = MQ__QUERY_MAILBOXES__INIT;
     Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &asked);
-    struct pages p = {.c = m->c, .user = u->name, .query = &query};
-    asked.user = u->name;
+    struct pages p = {.c = m->c, .user = user, .query = &query};
+    asked.user = user;
+    ctl_progress(m->c);
     while (pages_next(&p)) {
         for (size_t i = 0; i < p.page->n_mailboxes; i++) {
             const Mq__Mailbox *box = p.page->mailboxes[i];
             for (size_t k = 0; k < box->n_stores && p.status == OK; k++) {
                 p.status = box->stores[k]->damaged == 0
                                ? OK
-                               : each_dispute_in(m, u, box, box->stores[k]->store, decides);
+                               : each_dispute_in(m, user, box, box->stores[k]->store, decides);
             }
         }
     }
@@ -123,8 +125,8 @@ static enum status each_dispute(struct move *m, struct mover *u, bool decides)
  * knows of them is old. */
 static bool rests_on(struct move *m, const char *store)
 {
-    const char *home = m->user.home;
-    bool old = home_counts_are_old(&m->ages, &m->user, store);
+    const char *home = m->user->home;
+    bool old = home_counts_are_old(&m->ages, m->user, store);
     if (home[0] != '\0') {
         json_object_set_new(m->stores, home,
                             json_boolean(m->to != NULL && strcmp(home, m->to) != 0));
@@ -136,7 +138,7 @@ static bool rests_on(struct move *m, const char *store)
 
 static void show_user(struct move *m, const struct holding *x, uint64_t lacks, bool old)
 {
-    const struct subject *u = &m->user;
+    const struct subject *u = m->user;
     screen_line(m->plan->s,
                 "  %s: home %s. %s lacks %s of %" PRIu64 " messages and %" PRIu64 " of %" PRIu64
                 " mailboxes, and %s",
@@ -146,19 +148,18 @@ static void show_user(struct move *m, const struct holding *x, uint64_t lacks, b
 }
 
 /* What the new home lacks of this user. */
-static void plan_user(struct move *m, unsigned i)
+static enum status plan_user(struct move *m, const Mq__LayoutShard *shard)
 {
-    const struct subject *u = &m->user;
+    const struct subject *u = m->user;
     const struct holding to = home_holding(u, m->to), *x = &to;
     uint64_t lacks = u->messages - x->messages;
     bool old = rests_on(m, m->to);
-    m->users[i].generation = u->generation;
     m->stay += strcmp(u->home, m->to) == 0;
     m->lacks += lacks;
     plan_add_text(m->plan, u->user);
     plan_add_number(m->plan, u->generation);
     plan_add_number(m->plan, lacks);
-    if (lacks > 0 || x->diverged > 0 || m->users_n <= USERS_SHOWN) {
+    if (lacks > 0 || x->diverged > 0 || m->few) {
         show_user(m, x, lacks, old);
     }
     json_t *row =
@@ -166,12 +167,24 @@ static void plan_user(struct move *m, unsigned i)
                   "messages_missing", json_count_or_null(!old || lacks > 0, lacks),
                   "messages_diverged", json_count(x->diverged));
     json_array_append_new(m->rows, row);
+    if (shard == NULL) {
+        return add_order(m, m->to);
+    }
+    bool changes =
+        u->repair != REPAIR_NONE || strcmp(u->next[0] != '\0' ? u->next : u->home, m->to) != 0;
+    if (changes) {
+        struct bytes name = {(const uint8_t *)u->user, strlen(u->user)};
+        uint64_t *seen = &m->shards[shard->shard].seen;
+        *seen = home_move_sum(*seen, name, u->generation);
+        m->shards[shard->shard].users++;
+    }
+    return OK;
 }
 
 /* Of several copies, the fullest. */
 static struct holding copy_of(const struct move *m)
 {
-    const struct subject *u = &m->user;
+    const struct subject *u = m->user;
     struct holding best = {0};
     for (unsigned k = 0; k < u->stores; k++) {
         if (strcmp(u->of[k].store, u->home) != 0 && u->of[k].messages >= best.messages) {
@@ -184,7 +197,7 @@ static struct holding copy_of(const struct move *m)
 /* Why a user cannot be repaired; NULL: there is no such reason. */
 static const char *obstacle(const struct move *m, const struct holding *copy, uint64_t disputed)
 {
-    const struct subject *u = &m->user;
+    const struct subject *u = m->user;
     const char *good = m->c->arguments.options.good;
     if (u->home[0] == '\0' || u->next[0] != '\0') {
         return "the user has no home, or is getting another one";
@@ -207,22 +220,22 @@ static const char *obstacle(const struct move *m, const struct holding *copy, ui
 /* The record does not follow such a loss. Only the feed of the home knows of it. */
 static bool may_be_emptied(const struct move *m)
 {
-    const Mq__FeedView *view = store_age(&m->ages, m->user.home).feed;
+    const Mq__FeedView *view = store_age(&m->ages, m->user->home).feed;
     const Mq__FeedStatus *feed = view != NULL ? view->status : NULL;
     bool named = false;
     for (size_t i = 0; feed != NULL && i < feed->n_problems; i++) {
         named |= feed->problems[i]->kind == PROBLEM_INBOX_REPLACED &&
-                 strcmp(feed->problems[i]->object, m->user.user) == 0;
+                 strcmp(feed->problems[i]->object, m->user->user) == 0;
     }
     return m->repair == REPAIR_RESTORE &&
            (named || (feed != NULL && feed->more_problems && feed->inboxes_replaced > 0));
 }
 
-static void plan_repair(struct move *m, unsigned i)
+static enum status plan_repair(struct move *m)
 {
-    const struct subject *u = &m->user;
+    const struct subject *u = m->user;
     const struct holding copy = copy_of(m);
-    const char *why_not = obstacle(m, &copy, m->users[i].disputed);
+    const char *why_not = obstacle(m, &copy, m->disputed);
     bool emptied = may_be_emptied(m);
     uint64_t lacks = u->messages - copy.messages;
     uint64_t messages = emptied ? copy.messages : copy.stranded;
@@ -235,32 +248,50 @@ static void plan_repair(struct move *m, unsigned i)
     }
     if (why_not != NULL || needless) {
         m->stay++;
-        return;
+        return OK;
     }
-    snprintf(m->users[i].home, sizeof(m->users[i].home), "%s", u->home);
-    m->users[i].generation = u->generation;
     m->messages += messages;
     m->lacks += lacks;
     m->emptied += emptied;
-    if (messages + m->users[i].disputed > 0) { /* new mail must not change the hash */
+    if (messages + m->disputed > 0) { /* new mail must not change the hash */
         plan_add_text(m->plan, u->user);
         plan_add_number(m->plan, u->generation);
-        plan_add_number(m->plan, m->repair == REPAIR_SEED ? messages : m->users[i].disputed);
+        plan_add_number(m->plan, m->repair == REPAIR_SEED ? messages : m->disputed);
     }
-    if (i - m->stay < USERS_SHOWN) {
+    if (m->users_n - m->stay <= USERS_SHOWN) {
         screen_line(m->plan->s, "  %s: the home %s lacks %s%s, and the copy in %s lacks %s",
                     u->user, u->home, emptied ? "up to " : "",
                     COUNT(messages, "message", "messages"), copy.store, COUNT_IF_KNOWN(lacks, old));
     }
-    if (m->users[i].disputed > 0) {
+    if (m->disputed > 0) {
         screen_line(m->plan->s, "  %s: the text in %s replaces the other one of %s", u->user,
-                    m->c->arguments.options.good,
-                    COUNT(m->users[i].disputed, "message", "messages"));
+                    m->c->arguments.options.good, COUNT(m->disputed, "message", "messages"));
     }
     json_array_append_new(
         m->rows,
         json_pack("{s:o, s:o, s:o, s:o}", "user", json_text(u->user), "home", json_text(u->home),
                   "messages", json_count(messages), "messages_missing", json_count(lacks)));
+    return add_order(m, u->home);
+}
+
+/* shard: NULL for a named user. A store is seeded as a copy, and repaired as home and copy. */
+static enum status plan_subject(void *arg, const struct subject *u, const Mq__LayoutShard *shard)
+{
+    struct move *m = arg;
+    if (m->repair == REPAIR_SEED && strcmp(u->home, m->store) == 0) {
+        return OK;
+    }
+    if (shard != NULL && shard->shard >= SHARDS_MAX) {
+        return ctl_refuse(m->c, STATUS_INTERNAL, "the node's answer cannot be read");
+    }
+    m->user = u;
+    m->users_n++;
+    m->disputed = 0;
+    if (m->repair == REPAIR_NONE) {
+        return plan_user(m, shard);
+    }
+    enum status s = u->damaged > 0 ? each_dispute(m, u->user, NULL) : OK;
+    return s == OK ? plan_repair(m) : s;
 }
 
 /* prefix: what stands before the summary. */
@@ -365,7 +396,10 @@ static enum status describe_move(struct move *m, struct screen *s)
                    COUNT(m->users_n, "user", "users"), COUNT_IF_KNOWN(m->lacks, m->old),
                    m->old ? "" : " as of ", m->old ? "" : span_format(age_ms, span),
                    m->old ? "" : " ago");
-    screen_note(s, "undo: the same command with the old home behind --to");
+    screen_note(s, m->store == NULL
+                       ? "undo: the same command with the old home behind --to"
+                       : "undo: name these users, and the old home behind --to. With --store, the "
+                         "users that the new home has today would move, too");
     if (m->c->arguments.options.old_host == NULL) {
         screen_note(s,
                     "first switch off the mail server of the old home, and say how: "
@@ -406,52 +440,85 @@ static enum status make(struct plan *p, void *arg)
     screen_set(p->s, "users", m->rows);
     plan_add_text(p, m->to != NULL ? m->to : p->name);
     plan_add_text(p, c->arguments.options.good != NULL ? c->arguments.options.good : "");
+    m->few = (m->store != NULL ? store_sums_of(&m->ages.sums, m->store).homes
+                               : c->arguments.args_n) <= USERS_SHOWN;
     for (unsigned i = 0; s == OK && m->store == NULL && i < c->arguments.args_n; i++) {
-        s = add_user(m, c->arguments.args[i]);
+        struct subject u;
+        if (i > 0) {
+            ctl_progress(c);
+        }
         plan_add_text(p, c->arguments.args[i]);
+        s = home_look(c, c->arguments.args[i], &u);
+        s = s == OK ? plan_subject(m, &u, NULL) : s;
     }
     if (s == OK && m->store != NULL) {
-        s = homes_each(c, m->repair != REPAIR_NONE ? NULL : m->store, add_home, m);
+        s = home_look_each(c, m->repair != REPAIR_NONE ? NULL : m->store, false, plan_subject, m);
     }
-    for (unsigned i = 0; s == OK && i < m->users_n; i++) {
-        s = home_look(c, m->users[i].name, &m->user);
-        if (s == OK && m->repair != REPAIR_NONE && m->user.damaged > 0) {
-            s = each_dispute(m, &m->users[i], false);
-        }
-        if (s == OK) {
-            (m->repair != REPAIR_NONE ? plan_repair : plan_user)(m, i);
-        }
-    }
+    m->user = NULL;
     return s != OK ? s : (m->repair != REPAIR_NONE ? describe_repair : describe_move)(m, p->s);
 }
 
 /* ---- the order ---- */
 
-static enum status submit(struct move *m, unsigned i)
+static char *old_host(const struct ctl *c)
 {
-    const struct options *o = &m->c->arguments.options;
+    const char *text = c->arguments.options.old_host;
+    return (char *)(uintptr_t)(text != NULL ? text : "");
+}
+
+static enum status submit_move(struct ctl *c, const Mq__LayoutShard *shard, void *arg)
+{
+    const struct move *m = arg;
+    Mq__HomeMove body = MQ__HOME_MOVE__INIT;
+    Mq__Command command = COMMAND_OF(HOME_MOVE, home_move, &body);
+    if (shard->shard >= SHARDS_MAX || m->shards[shard->shard].users == 0) {
+        return OK;
+    }
+    body.store = (char *)(uintptr_t)m->store;
+    body.to = (char *)(uintptr_t)m->to;
+    body.seen = m->shards[shard->shard].seen;
+    body.old_host = old_host(c);
+    body.reason = (char *)(uintptr_t)c->arguments.options.reason;
+    if (c->changed) {
+        ctl_progress(c);
+    }
+    enum status s = ctl_submit(c, NULL, shard->shard, &command);
+    c->changed = c->changed || s == OK;
+    return s;
+}
+
+/* The record must have the decisions of --good before a feed begins the repair. */
+static enum status submit_orders(struct move *m)
+{
+    struct order *orders = (struct order *)m->orders.data;
+    size_t n = m->orders.size / sizeof(*orders);
     Mq__HomeSet body = MQ__HOME_SET__INIT;
     Mq__Command command = COMMAND_OF(HOME_SET, home_set, &body);
-    body.user = m->users[i].name;
-    body.store = m->repair != REPAIR_NONE ? m->users[i].home : (char *)(uintptr_t)m->to;
+    struct burst decisions = {.c = m->c};
+    struct burst b = {.c = m->c,
+                      .hint = m->repair != REPAIR_NONE ? BURST_HINT_ORDERED : BURST_NO_HINT};
+    for (size_t i = 0; decisions.status == OK && i < n; i++) {
+        decisions.status = orders[i].disputes ? each_dispute(m, orders[i].user, &decisions) : OK;
+    }
+    b.status = burst_end(&decisions);
     body.repair = m->repair;
-    body.generation = m->users[i].generation;
-    body.old_host = (char *)(uintptr_t)(o->old_host != NULL ? o->old_host : "");
-    body.reason = (char *)(uintptr_t)o->reason;
-    ctl_doing(m->c, "user %.100s to store %.100s (%u done before)", body.user, body.store, i);
-    enum status s = m->users[i].disputed > 0 ? each_dispute(m, &m->users[i], true) : OK;
-    s = s == OK ? ctl_submit(m->c, body.user, 0, &command) : s;
-    return s == OK && m->repair != REPAIR_NONE ? mailbox_touch(m->c, body.user, "") : s;
+    body.old_host = old_host(m->c);
+    body.reason = (char *)(uintptr_t)m->c->arguments.options.reason;
+    for (size_t i = 0; b.status == OK && i < n; i++) {
+        body.user = orders[i].user;
+        body.store = orders[i].store;
+        body.generation = orders[i].generation;
+        (void)burst_add(&b, body.user, BURST_BY_USER, &command.base);
+    }
+    return burst_end(&b);
 }
 
 static enum status apply(struct plan *p, void *arg)
 {
     struct move *m = arg;
-    for (unsigned i = 0; i < m->users_n; i++) {
-        bool stays = m->repair != REPAIR_NONE && m->users[i].home[0] == '\0';
-        if (!stays && submit(m, i) != OK) {
-            return m->c->error.status;
-        }
+    bool whole = m->repair == REPAIR_NONE && m->store != NULL;
+    if ((whole ? ctl_each_shard(m->c, submit_move, m) : submit_orders(m)) != OK) {
+        return m->c->error.status;
     }
     if (m->repair != REPAIR_NONE) {
         repair_summary(m, "STARTED  ");
@@ -475,10 +542,7 @@ static enum status run(struct ctl *c, enum repair repair, const char *store, con
     struct move m = {.c = c, .repair = repair, .store = store, .to = c->arguments.options.to};
     m.stores = json_object();
     enum status s = plan_run(c, &(struct plan_ops){kind, make, apply}, &m);
-    while (m.users_n > 0) {
-        free(m.users[--m.users_n].name);
-    }
-    free(m.users);
+    buffer_deinit(&m.orders);
     json_decref(m.stores);
     store_ages_free(&m.ages);
     return s;

@@ -254,21 +254,14 @@ enum status run_mailbox_changes(struct ctl *c)
 
 /* ---- touch ---- */
 
-enum status mailbox_touch(struct ctl *c, const char *user, const char *mailbox)
-{
-    Mq__RequestHeader header = MQ__REQUEST_HEADER__INIT;
-    Mq__Touch touch = MQ__TOUCH__INIT;
-    touch.user = (char *)user;
-    touch.mailbox = (char *)mailbox;
-    header.op = MQ__OP__OP_TOUCH;
-    return ctl_call(c, &header, &touch.base, CALL_REPEAT);
-}
-
 enum status run_mailbox_touch(struct ctl *c)
 {
-    const char *user = c->arguments.args[0];
+    Mq__RequestHeader header = ctl_header(c, MQ__OP__OP_TOUCH, NULL, 0);
+    Mq__Touch touch = MQ__TOUCH__INIT;
     struct screen *s = ctl_screen(c, "touch");
-    screen_summary(s, "the connected feeds were asked to look at %s", user);
-    screen_set(s, "user", json_text(user));
-    return mailbox_touch(c, user, c->arguments.args_n > 1 ? c->arguments.args[1] : "");
+    touch.user = (char *)c->arguments.args[0];
+    touch.mailbox = (char *)(c->arguments.args_n > 1 ? c->arguments.args[1] : "");
+    screen_summary(s, "the connected feeds were asked to look at %s", touch.user);
+    screen_set(s, "user", json_text(touch.user));
+    return ctl_call(c, &header, &touch.base, CALL_REPEAT);
 }

@@ -8,7 +8,5 @@ json_t *mailbox_json(const Mq__Mailbox *m);
 json_t *message_json(const Mq__MessageRow *row);
 /* "\Seen \Flagged $Junk" */
 void flags_format(const Mq__Message *m, char *text, size_t size);
-/* Asks the feeds to look at the user now. */
-enum status mailbox_touch(struct ctl *c, const char *user, const char *mailbox);
 
 #endif

@@ -32,7 +32,8 @@ static enum status add(struct ctl *c, struct store_sums *s, const Mq__LayoutShar
                           .waiting_ms = from->waiting_ms,
                           .missing_messages = from->missing_messages,
                           .missing_bytes = from->missing_bytes,
-                          .diverged = from->diverged};
+                          .diverged = from->diverged,
+                          .homes = from->homes};
     snprintf(x.shard_name, sizeof(x.shard_name), "%s", shard->name);
     snprintf(x.store, sizeof(x.store), "%s", from->store);
     snprintf(x.site, sizeof(x.site), "%s", from->site);
@@ -84,6 +85,7 @@ struct store_sum store_sums_of(const struct store_sums *s, const char *store)
                 all.complete_ms = s->of[i].complete_ms;
             }
             all.mailboxes += s->of[i].mailboxes;
+            all.homes += s->of[i].homes;
             all.messages += s->of[i].messages;
             all.bytes += s->of[i].bytes;
             all.sole_messages += s->of[i].sole_messages;
@@ -220,6 +222,7 @@ static enum status apply(struct plan *p, void *arg)
     uint64_t messages = store_sums_of(sums, p->name).messages;
     enum status s = OK;
     bool left = true;
+    uint64_t end_ms = c->deadline_at_ms; /* a look is no progress */
     body.store = (char *)p->name;
     body.reason = (char *)c->arguments.options.reason;
     for (unsigned i = 0; s == OK && i < sums->n; i++) {
@@ -228,7 +231,7 @@ static enum status apply(struct plan *p, void *arg)
             s = ctl_submit(c, NULL, sums->of[i].shard, &command);
         }
     }
-    while (s == OK && left && caller_now_ms() + LOOK_MS < c->deadline_at_ms) {
+    while (s == OK && left && caller_now_ms() + LOOK_MS < end_ms) {
         store_sums_free(sums);
         s = store_sums_fetch(c, true, sums);
         left = store_sums_have(sums, body.store);

@@ -9,10 +9,10 @@
 
 #include "base/clock.h"
 #include "ctl/cli/moment.h"
+#include "ctl/client/burst.h"
 #include "ctl/client/page.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
-#include "ctl/mail/mailbox.h"
 #include "ctl/mail/store.h"
 #include "proto/states.h"
 #include "proto/undelete.h"
@@ -22,6 +22,7 @@
 
 struct user {
     char name[NAME_SIZE], home[NAME_SIZE];
+    uint32_t shard; /* or BURST_BY_USER */
     uint64_t generation;
     uint32_t home_inbox, copy_inbox; /* UIDVALIDITY: of one without a copy, and of one with */
 };
@@ -31,6 +32,7 @@ struct counts { /* messages since the moment */
 };
 
 struct folder {
+    struct user *user;
     struct uuid guid;
     char name[NAME_SIZE];
     bool covered; /* by --folder */
@@ -46,9 +48,12 @@ struct change {
 struct job {
     struct ctl *c;
     struct undelete order;
-    const char *store;              /* NULL: users are named */
-    struct buffer users;            /* of struct user */
-    struct buffer folders, changes; /* of the user at hand */
+    const char *store;   /* NULL: users are named */
+    struct buffer users; /* of struct user */
+    struct screen *s;
+    struct user *batch;    /* the first of the users who are read together */
+    struct buffer folders; /* of these users, one user after the other */
+    struct buffer changes; /* of the user at hand */
     struct counts all;
     unsigned covered, changed; /* folders */
     size_t left_out;           /* users whose INBOX was replaced */
@@ -62,9 +67,9 @@ static enum status append(struct job *j, struct buffer *list, const void *item, 
                : ctl_refuse(j->c, STATUS_NO_MEMORY, "out of memory");
 }
 
-static enum status add_user(struct job *j, const char *name)
+static enum status add_user(struct job *j, const char *name, uint32_t shard)
 {
-    struct user u = {0};
+    struct user u = {.shard = shard};
     snprintf(u.name, sizeof(u.name), "%s", name);
     return append(j, &j->users, &u, sizeof(u));
 }
@@ -72,8 +77,7 @@ static enum status add_user(struct job *j, const char *name)
 static enum status add_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
 {
     struct job *j = arg;
-    (void)shard;
-    return strcmp(h->store, j->store) == 0 ? add_user(j, h->user) : OK;
+    return strcmp(h->store, j->store) == 0 ? add_user(j, h->user, shard->shard) : OK;
 }
 
 /* ---- what has happened to one user ---- */
@@ -108,11 +112,14 @@ static bool is_replaced(const struct user *u)
     return u->copy_inbox != 0 && u->copy_inbox <= u->home_inbox;
 }
 
-static enum status read_folders(struct job *j, struct user *u)
+static enum status read_folders(void *arg, size_t number, Mq__QueryResult *first)
 {
+    struct job *j = arg;
+    struct user *u = &j->batch[number];
+    size_t size_before = j->folders.size;
     Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
     Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &body);
-    struct pages p = {.c = j->c, .user = u->name, .query = &query};
+    struct pages p = {.c = j->c, .user = u->name, .query = &query, .first = first};
     body.user = u->name;
     while (pages_next(&p)) {
         const Mq__Home *h = p.page->home;
@@ -134,7 +141,8 @@ static enum status read_folders(struct job *j, struct user *u)
         u->generation = h->generation;
         for (size_t i = 0; i < p.page->n_mailboxes && p.status == OK; i++) {
             const Mq__Mailbox *m = p.page->mailboxes[i];
-            struct folder f = {.covered = undelete_covers(&j->order, m->name),
+            struct folder f = {.user = u,
+                               .covered = undelete_covers(&j->order, m->name),
                                .n.deleted = m->held_messages};
             if (m->guid.len == sizeof(f.guid)) {
                 memcpy(&f.guid, m->guid.data, sizeof(f.guid));
@@ -146,19 +154,29 @@ static enum status read_folders(struct job *j, struct user *u)
             }
         }
     }
+    if (is_replaced(u)) {
+        json_array_append_new(json_object_get(j->s->data, "left_out"), json_text(u->name));
+        j->left_out_user = j->left_out++ == 0 ? u->name : j->left_out_user;
+        j->folders.size = size_before;
+    }
     return pages_end(&p);
 }
 
-static enum status read_changes(struct job *j, struct user *u, size_t folder)
+static Mq__QueryMessages changes_of(const struct job *j, struct folder *f)
 {
-    struct folder *f = (struct folder *)j->folders.data + folder;
     Mq__QueryMessages body = MQ__QUERY_MESSAGES__INIT;
-    Mq__Query query = QUERY_OF(MESSAGES, messages, &body);
-    struct pages p = {.c = j->c, .user = u->name, .query = &query};
-    body.user = u->name;
+    body.user = f->user->name;
     body.mailbox = (ProtobufCBinaryData){sizeof(f->guid), f->guid.bytes};
     body.expunged = true;
     body.changed_ms = j->order.since_ms;
+    return body;
+}
+
+static enum status read_changes(struct job *j, size_t folder, Mq__QueryResult *first)
+{
+    Mq__QueryMessages body = changes_of(j, (struct folder *)j->folders.data + folder);
+    Mq__Query query = QUERY_OF(MESSAGES, messages, &body);
+    struct pages p = {.c = j->c, .user = body.user, .query = &query, .first = first};
     while (pages_next(&p)) {
         for (size_t i = 0; i < p.page->n_messages && p.status == OK; i++) {
             const Mq__MessageRow *row = p.page->messages[i];
@@ -215,8 +233,9 @@ static void count_changes(struct job *j)
     }
 }
 
-static void show_folder(struct job *j, struct screen *s, const char *user, const struct folder *f)
+static void show_folder(struct job *j, struct screen *s, const struct folder *f)
 {
+    const char *user = f->user->name;
     const struct counts *n = &f->n;
     j->covered += f->covered;
     if (!f->covered || n->deleted + n->moved_away + n->moved_here + n->added == 0) {
@@ -237,26 +256,47 @@ static void show_folder(struct job *j, struct screen *s, const char *user, const
                                     json_count(n->moved_here), "added", json_count(n->added)));
 }
 
-static enum status plan_user(struct job *j, struct screen *s, struct user *u)
+/* The last folder of a user completes the user's counts. */
+static enum status take_changes(void *arg, size_t folder, Mq__QueryResult *first)
 {
-    buffer_clear(&j->folders);
-    buffer_clear(&j->changes);
-    ctl_doing(j->c, "user %.200s", u->name);
-    enum status status = read_folders(j, u);
-    size_t n = j->folders.size / sizeof(struct folder);
-    if (status == OK && is_replaced(u)) {
-        json_array_append_new(json_object_get(s->data, "left_out"), json_text(u->name));
-        j->left_out_user = j->left_out++ == 0 ? u->name : j->left_out_user;
-        return OK;
-    }
-    for (size_t i = 0; i < n && status == OK; i++) {
-        status = read_changes(j, u, i);
+    struct job *j = arg;
+    const struct folder *all = (struct folder *)j->folders.data;
+    size_t n = j->folders.size / sizeof(*all), from = folder;
+    enum status status = read_changes(j, folder, first);
+    if (status != OK || (folder + 1 < n && all[folder + 1].user == all[folder].user)) {
+        return status;
     }
     count_changes(j);
-    for (size_t i = 0; i < n && status == OK; i++) {
-        show_folder(j, s, u->name, (struct folder *)j->folders.data + i);
+    buffer_clear(&j->changes);
+    while (from > 0 && all[from - 1].user == all[folder].user) {
+        from--;
     }
-    return status;
+    for (; from <= folder; from++) {
+        show_folder(j, j->s, &all[from]);
+    }
+    return OK;
+}
+
+static enum status plan_batch(struct job *j, struct user *users, size_t n)
+{
+    struct burst boxes = {.c = j->c, .each = read_folders, .arg = j};
+    struct burst messages = {.c = j->c, .each = take_changes, .arg = j};
+    j->batch = users;
+    buffer_clear(&j->folders);
+    for (size_t i = 0; boxes.status == OK && i < n; i++) {
+        Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
+        Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &body);
+        body.user = users[i].name;
+        (void)burst_add(&boxes, body.user, users[i].shard, &query.base);
+    }
+    messages.status = burst_end(&boxes);
+    for (size_t i = 0; messages.status == OK && i < j->folders.size / sizeof(struct folder); i++) {
+        struct folder *f = (struct folder *)j->folders.data + i;
+        Mq__QueryMessages body = changes_of(j, f);
+        Mq__Query query = QUERY_OF(MESSAGES, messages, &body);
+        (void)burst_add(&messages, body.user, f->user->shard, &query.base);
+    }
+    return burst_end(&messages);
 }
 
 /* ---- the command ---- */
@@ -272,7 +312,7 @@ static enum status choose_users(struct job *j)
         status = homes_each(j->c, j->store, add_home, j);
     }
     for (unsigned i = 0; status == OK && j->store == NULL && i < a->args_n; i++) {
-        status = add_user(j, a->args[i]);
+        status = add_user(j, a->args[i], BURST_BY_USER);
     }
     return status != OK || j->users.size > 0
                ? status
@@ -322,13 +362,17 @@ static enum status make(struct plan *p, void *arg)
     struct job *j = arg;
     enum status status = choose_users(j);
     struct user *users = (struct user *)j->users.data;
+    size_t n = j->users.size / sizeof(*users);
+    j->s = p->s;
     screen_set(p->s, "folders", json_array());
     screen_set(p->s, "left_out", json_array());
     plan_add_text(p, j->c->arguments.options.since);
     plan_add_number(p, j->order.folder);
     plan_add_number(p, j->order.moved);
-    for (size_t i = 0; status == OK && i < j->users.size / sizeof(*users); i++) {
-        status = plan_user(j, p->s, &users[i]);
+    for (size_t i = 0; status == OK && i < n; i += BURST_CALLS_MAX) {
+        status = plan_batch(j, &users[i], n - i < BURST_CALLS_MAX ? n - i : BURST_CALLS_MAX);
+    }
+    for (size_t i = 0; i < n; i++) {
         plan_add_text(p, users[i].name);
         plan_add_number(p, users[i].generation);
         plan_add_number(p, is_replaced(&users[i]));
@@ -347,26 +391,24 @@ static enum status apply(struct plan *p, void *arg)
     Mq__Undelete order;
     Mq__HomeSet body = MQ__HOME_SET__INIT;
     Mq__Command command = COMMAND_OF(HOME_SET, home_set, &body);
-    enum status status = OK;
+    struct burst b = {.c = j->c, .hint = BURST_HINT_ORDERED};
     undelete_encode(&j->order, &order);
     body.repair = REPAIR_RESTORE;
     body.undelete = &order;
     body.reason = (char *)(uintptr_t)j->c->arguments.options.reason;
-    for (size_t i = 0; status == OK && i < n; i++) {
+    for (size_t i = 0; b.status == OK && i < n; i++) {
         if (is_replaced(&users[i])) {
             continue;
         }
         body.user = users[i].name;
         body.store = users[i].home;
         body.generation = users[i].generation;
-        ctl_doing(j->c, "user %.100s (%zu done before)", body.user, i);
-        status = ctl_submit(j->c, body.user, 0, &command);
-        status = status != OK ? status : mailbox_touch(j->c, body.user, "");
+        (void)burst_add(&b, body.user, users[i].shard, &command.base);
     }
     screen_summary(p->s, "STARTED  the feeds bring the deleted mail of %s back",
                    COUNT(n - j->left_out, "user", "users"));
     screen_note(p->s, "to see what is left: clusterctl copy status");
-    return status;
+    return burst_end(&b);
 }
 
 enum status run_undelete(struct ctl *c)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "ctl/client/burst.h"
 #include "ctl/client/page.h"
 
 static const char *shard_name(struct ctl *c, uint32_t shard)
@@ -15,10 +16,9 @@ static const char *shard_name(struct ctl *c, uint32_t shard)
     return s != NULL ? s->name : "?";
 }
 
-enum status user_assign(struct ctl *c, struct user_assignment *w, Mq__AdminResult **out_result)
+/* Finds the shard, and fills in all but the user. */
+static enum status prepare(struct ctl *c, struct user_assignment *w, Mq__AdminUserAssign *out_body)
 {
-    Mq__AdminUserAssign assign = MQ__ADMIN_USER_ASSIGN__INIT;
-    Mq__Admin admin = ADMIN_OF(USER_ASSIGN, user_assign, &assign);
     enum status s = ctl_shard(c, w->shard, &w->to);
     if (s != OK) {
         return s;
@@ -27,18 +27,26 @@ enum status user_assign(struct ctl *c, struct user_assignment *w, Mq__AdminResul
         return ctl_refuse(c, STATUS_INVALID, "the directory cannot hold %s: name another shard",
                           w->what);
     }
-    assign.user = (char *)w->user;
-    assign.shard = w->to->shard;
-    assign.priority = (char *)(w->priority != NULL ? w->priority : "");
-    return ctl_admin(c, SHARD_DIRECTORY, &admin, CALL_REPEAT, out_result);
+    out_body->shard = w->to->shard;
+    out_body->priority = (char *)(w->priority != NULL ? w->priority : "");
+    return OK;
 }
 
-void user_tell_feeds(struct ctl *c, const char *user, bool removed)
+enum status user_assign(struct ctl *c, struct user_assignment *w, Mq__AdminResult **out_result)
+{
+    Mq__AdminUserAssign assign = MQ__ADMIN_USER_ASSIGN__INIT;
+    Mq__Admin admin = ADMIN_OF(USER_ASSIGN, user_assign, &assign);
+    enum status s = prepare(c, w, &assign);
+    assign.user = (char *)w->user;
+    return s == OK ? ctl_admin(c, SHARD_DIRECTORY, &admin, CALL_REPEAT, out_result) : s;
+}
+
+/* By themselves the feeds notice a new user only later. If nobody hears this, nothing is lost. */
+static void tell_feeds(struct ctl *c, const char *user)
 {
     Mq__RequestHeader header = MQ__REQUEST_HEADER__INIT;
     Mq__Touch touch = MQ__TOUCH__INIT;
     touch.user = (char *)user;
-    touch.removed = removed;
     header.op = MQ__OP__OP_TOUCH;
     ctl_tell(c, &header, &touch.base);
 }
@@ -101,15 +109,16 @@ bool user_next_line(char line[USER_LINE_BYTES])
 static enum status assign_all(struct ctl *c, struct user_assignment *w)
 {
     char line[USER_LINE_BYTES];
+    Mq__AdminUserAssign assign = MQ__ADMIN_USER_ASSIGN__INIT;
+    Mq__Admin admin = ADMIN_OF(USER_ASSIGN, user_assign, &assign);
+    struct burst b = {.c = c, .hint = BURST_HINT_ASSIGNED, .status = prepare(c, w, &assign)};
     uint64_t n = 0;
-    while (user_next_line(line)) {
-        w->user = line;
-        ctl_doing(c, "user %s, after %" PRIu64 " others", line, n);
-        if (user_assign(c, w, NULL) != OK) {
-            return c->error.status;
-        }
-        user_tell_feeds(c, line, false);
-        n++;
+    assign.user = line;
+    for (; b.status == OK && user_next_line(line); n++) {
+        (void)burst_add(&b, line, SHARD_DIRECTORY, &admin.base);
+    }
+    if (burst_end(&b) != OK) {
+        return b.status;
     }
     struct screen *s = ctl_screen(c, "users");
     screen_summary(s, "%s assigned to %s", COUNT(n, "user is", "users are"), w->shard);
@@ -131,7 +140,7 @@ enum status run_user_assign(struct ctl *c)
     if (user_assign(c, &w, &result) != OK) {
         return c->error.status;
     }
-    user_tell_feeds(c, w.user, false);
+    tell_feeds(c, w.user);
     struct screen *s = ctl_screen(c, "user");
     screen_summary(s, "%s is assigned to %s%s%s", w.user, w.to->name,
                    result->text[0] != '\0' ? ": " : "", result->text);

@@ -7,9 +7,6 @@
 #define USER_BYTES_MAX  255u
 #define USER_LINE_BYTES (USER_BYTES_MAX + 3)
 
-/* Something has changed about this user. By themselves the feeds notice it only later. If nobody
- * hears this, nothing is lost. */
-void user_tell_feeds(struct ctl *c, const char *user, bool removed);
 /* The next name on standard input, one a line. false: there are no more. */
 bool user_next_line(char line[USER_LINE_BYTES]);
 

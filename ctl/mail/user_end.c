@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "ctl/client/page.h"
+#include "ctl/client/burst.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/user.h"
 
@@ -19,17 +19,26 @@
 
 struct leaver {
     uint32_t shard;
-    uint64_t mailboxes, messages;
     char name[USER_BYTES_MAX + 1];
 };
 
 struct removal {
+    struct plan *plan;
     struct buffer list; /* of struct leaver */
     size_t n;
     uint64_t mailboxes, messages;
 };
 
 /* ---- what would go ---- */
+
+/* Takes the answer to a QueryUser. */
+static enum status shard_in(struct ctl *c, Mq__QueryResult *result, uint32_t *out_shard)
+{
+    bool found = result->n_users > 0;
+    *out_shard = found ? result->users[0]->shard : 0;
+    mq__query_result__free_unpacked(result, NULL);
+    return found ? OK : ctl_refuse(c, STATUS_NOT_FOUND, "there is no such user");
+}
 
 static enum status find_shard(struct ctl *c, const char *user, uint32_t *out_shard)
 {
@@ -39,50 +48,66 @@ static enum status find_shard(struct ctl *c, const char *user, uint32_t *out_sha
     ctl_doing(c, "user %s", user);
     body.user = (char *)(uintptr_t)user;
     enum status s = ctl_query(c, "", SHARD_DIRECTORY, &query, &result);
-    if (s != OK) {
-        return s;
-    }
-    if (result->n_users == 0) {
-        s = ctl_refuse(c, STATUS_NOT_FOUND, "there is no such user");
-    } else {
-        *out_shard = result->users[0]->shard;
-    }
-    mq__query_result__free_unpacked(result, NULL);
-    return s;
+    return s == OK ? shard_in(c, result, out_shard) : s;
 }
 
-static enum status count_mail(struct ctl *c, struct leaver *u)
+static struct leaver *leaver_at(const struct removal *r, size_t i)
 {
-    Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
-    Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &body);
-    struct pages p = {.c = c, .user = u->name, .query = &query};
-    body.user = u->name;
-    while (pages_next(&p)) {
-        for (size_t i = 0; i < p.page->n_mailboxes; i++) {
-            u->messages += p.page->mailboxes[i]->messages;
-        }
-        u->mailboxes += p.page->n_mailboxes;
-    }
-    return pages_end(&p);
+    return (struct leaver *)r->list.data + i;
 }
 
-static enum status add(struct plan *p, struct removal *r, const char *user)
+static enum status take_shard(void *arg, size_t i, Mq__QueryResult *result)
+{
+    struct removal *r = arg;
+    return shard_in(r->plan->c, result, &leaver_at(r, i)->shard);
+}
+
+static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
+{
+    struct removal *r = arg;
+    const char *user = leaver_at(r, i)->name;
+    bool found = result->n_holdings == 1;
+    uint64_t messages = found ? result->holdings[0]->messages : 0;
+    r->mailboxes += found ? result->holdings[0]->mailboxes : 0;
+    r->messages += messages;
+    mq__query_result__free_unpacked(result, NULL);
+    if (i < PLAN_LINES) {
+        screen_line(r->plan->s, "  %s: %s", user, COUNT(messages, "message", "messages"));
+    }
+    plan_add_text(r->plan, user);
+    plan_add_number(r->plan, messages);
+    return found ? OK : ctl_refuse(r->plan->c, STATUS_INTERNAL, "the node's answer cannot be read");
+}
+
+/* Reads the shard of each user, and then the mail. */
+static enum status read_users(struct removal *r)
+{
+    Mq__QueryUser user = MQ__QUERY_USER__INIT;
+    Mq__QueryHoldings holdings = MQ__QUERY_HOLDINGS__INIT;
+    Mq__Query for_shard = QUERY_OF(USER, user, &user);
+    Mq__Query for_mail = QUERY_OF(HOLDINGS, holdings, &holdings);
+    struct burst shards = {.c = r->plan->c, .each = take_shard, .arg = r};
+    struct burst mail = {.c = r->plan->c, .each = take_mail, .arg = r};
+    for (size_t i = 0; shards.status == OK && i < r->n; i++) {
+        user.user = leaver_at(r, i)->name;
+        (void)burst_add(&shards, user.user, SHARD_DIRECTORY, &for_shard.base);
+    }
+    mail.status = burst_end(&shards);
+    for (size_t i = 0; mail.status == OK && i < r->n; i++) {
+        holdings.user = leaver_at(r, i)->name;
+        (void)burst_add(&mail, holdings.user, leaver_at(r, i)->shard, &for_mail.base);
+    }
+    return burst_end(&mail);
+}
+
+static enum status add(struct ctl *c, struct removal *r, const char *user)
 {
     struct leaver u = {0};
     snprintf(u.name, sizeof(u.name), "%s", user);
-    if (find_shard(p->c, u.name, &u.shard) != OK || count_mail(p->c, &u) != OK) {
-        return p->c->error.status;
-    }
     if (r->n == USERS_MAX || buffer_append(&r->list, &u, sizeof(u)) != OK) {
-        return ctl_refuse(p->c, STATUS_TOO_BIG, "more than %u users at once", USERS_MAX);
+        return ctl_refuse(c, STATUS_TOO_BIG, "more than %u users at once", USERS_MAX);
     }
-    if (r->n++ < PLAN_LINES) {
-        screen_line(p->s, "  %s: %s", u.name, COUNT(u.messages, "message", "messages"));
-    }
-    r->mailboxes += u.mailboxes;
-    r->messages += u.messages;
-    plan_add_text(p, u.name);
-    plan_add_number(p, u.messages);
+    r->n++;
     return OK;
 }
 
@@ -93,10 +118,12 @@ static enum status remove_make(struct plan *p, void *arg)
     struct removal *r = arg;
     char line[USER_LINE_BYTES];
     bool from_input = strcmp(p->name, "-") == 0;
-    enum status s = from_input ? OK : add(p, r, p->name);
+    enum status s = from_input ? OK : add(p->c, r, p->name);
     while (s == OK && from_input && user_next_line(line)) {
-        s = add(p, r, line);
+        s = add(p->c, r, line);
     }
+    r->plan = p;
+    s = s == OK ? read_users(r) : s;
     if (r->n > PLAN_LINES) {
         screen_line(p->s, "  and %s", COUNT(r->n - PLAN_LINES, "more user", "more users"));
     }
@@ -112,33 +139,27 @@ static enum status remove_make(struct plan *p, void *arg)
     return s;
 }
 
-/* to: the user's next shard; 0: none. */
-static enum status take_out(struct ctl *c, struct leaver *u, shard_id to)
+/* to: the next shard of the users; 0: none. */
+static enum status take_out(struct ctl *c, struct leaver *users, size_t n, shard_id to)
 {
     Mq__AdminUserRemove body = MQ__ADMIN_USER_REMOVE__INIT;
     Mq__Admin admin = ADMIN_OF(USER_REMOVE, user_remove, &body);
-    body.user = u->name;
-    body.shard = u->shard;
+    struct burst b = {.c = c, .hint = BURST_HINT_REMOVED};
     body.to = to;
     body.reason = (char *)(uintptr_t)c->arguments.options.reason;
-    ctl_doing(c, "user %s", u->name);
-    enum status s = ctl_admin(c, SHARD_DIRECTORY, &admin, CALL_REPEAT, NULL);
-    if (s == OK) {
-        user_tell_feeds(c, u->name, true);
+    for (size_t i = 0; b.status == OK && i < n; i++) {
+        body.user = users[i].name;
+        body.shard = users[i].shard;
+        (void)burst_add(&b, body.user, SHARD_DIRECTORY, &admin.base);
     }
-    return s;
+    return burst_end(&b);
 }
 
 static enum status remove_apply(struct plan *p, void *arg)
 {
     struct removal *r = arg;
-    struct leaver *users = (void *)r->list.data;
-    enum status s = OK;
-    for (size_t i = 0; s == OK && i < r->n; i++) {
-        s = take_out(p->c, &users[i], 0);
-    }
     screen_summary(p->s, "%s removed from the record", COUNT(r->n, "user is", "users are"));
-    return s;
+    return take_out(p->c, (struct leaver *)r->list.data, r->n, 0);
 }
 
 enum status run_user_remove(struct ctl *c)
@@ -188,5 +209,5 @@ enum status run_user_move(struct ctl *c)
     screen_summary(ctl_screen(c, "user_moved"),
                    "%s is in shard %s. The feeds report the mail there", u.name, to->name);
     enum status s = find_shard(c, u.name, &u.shard);
-    return s != OK || u.shard == to->shard ? s : take_out(c, &u, to->shard);
+    return s != OK || u.shard == to->shard ? s : take_out(c, &u, 1, to->shard);
 }

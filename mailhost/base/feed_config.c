@@ -73,7 +73,7 @@ const struct setting feed_config_table[] = {
     SETTING_INTEGER("dovecot", "sweep_cpu", FEED, sweep_cpu, "10", 1, 100,
                     "most processor time for looking, in percent of one processor; with many users "
                     "the looks are further apart"),
-    SETTING_INTEGER("dovecot", "imap_children_max", FEED, imap_children_max, "4", 1, 256,
+    SETTING_INTEGER("dovecot", "imap_children_max", FEED, imap_children_max, "16", 1, 256,
                     "most users that are read at the same time"),
     SETTING_DURATION(
         "dovecot", "pull_deadline", FEED, pull_deadline_ms, "30s", 100, 3600000,
@@ -104,8 +104,9 @@ const struct setting feed_config_table[] = {
         "has less room"),
     SETTING_LIST("copy", "important_users", FEED, important_users, "",
                  "patterns of the users whose mail is copied first"),
-    SETTING_INTEGER("copy", "runs_max", FEED, copy_limits.runs, "4", 1, 64,
-                    "most users that are copied at the same time"),
+    SETTING_INTEGER("copy", "runs_max", FEED, copy_limits.runs, "32", 1, 64,
+                    "most users that are copied at the same time; a quarter of them may be first "
+                    "copies or repairs"),
     SETTING_BYTES("copy", "bandwidth_max", FEED, copy_limits.bytes_per_s, "0", 0, 1ull << 40,
                   "most bytes that are sent to the other store in a second; 0: no limit"),
     SETTING_INTEGER(

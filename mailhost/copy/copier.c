@@ -56,6 +56,11 @@ void copier_reported(struct copier *c, struct copy_user *u, enum copy_reason why
     schedule_reported(&c->schedule, u, why, digest, now_ms(c));
 }
 
+void copier_resumed(struct copier *c, struct copy_user *u)
+{
+    schedule_resumed(&c->schedule, u, now_ms(c));
+}
+
 void copier_looked(struct copier *c, struct copy_user *u, uint64_t clean_ms, bool lost)
 {
     carry_out(c, u, schedule_looked(&c->schedule, u, clean_ms, lost, now_ms(c)), "");
@@ -68,9 +73,11 @@ void copier_touch(struct copier *c, struct copy_user *u)
 
 void copier_forget(struct copier *c, struct copy_user *u)
 {
-    c->checked = c->checked == u ? NULL : c->checked;
+    for (struct copier_check *k = c->checks; k < c->checks + COPIER_CHECKS; k++) {
+        k->user = k->user == u ? NULL : k->user;
+    }
     c->undeleted = c->undeleted == u ? NULL : c->undeleted;
-    schedule_forget(&c->schedule, u);
+    schedule_forget(u);
     problem_clear(c->problems, PROBLEM_COPY, u->name);
 }
 
@@ -152,6 +159,9 @@ static void on_over(struct sender *sender)
         (void)dsync_start(&c->errand, DSYNC_PROBE, u->name, NULL, NULL); /* removes it */
     }
     l->user = NULL;
+    if (r->end < MAIL_END_FAILED && r->way == MAIL_TO_COPY && sender->relay.dsync.state.size == 0) {
+        log_warn("event=copy.no_state user=%s then=\"each run compares all its folders\"", u->name);
+    }
     struct schedule_step step =
         schedule_ended(&c->schedule, u, r, &sender->relay.dsync.state, now_ms(c));
     if (r->end >= MAIL_END_FAILED ? u->failures > 0 : r->end == MAIL_END_NOT_KEPT) {
@@ -225,11 +235,11 @@ static void on_dialled(struct sender *sender, const char *why)
 /* ---- is the mail there? ---- */
 
 /* One mailbox at a time. The next check finds the others. */
-static void level_modseq(struct copier *c, const Mq__Mailbox *m, const Mq__StoreCursor *here)
+static void level_modseq(struct copier *c, struct copy_user *u, const Mq__Mailbox *m)
 {
+    const Mq__StoreCursor *here = user_record_store(m, c->config->store);
     const Mq__StoreCursor *there = user_record_store(m, c->config->copy_store);
     char name[DSYNC_MAILBOX_MAX + 1];
-    const struct copy_user *u = c->checked;
     bool settled = u->state == COPY_IDLE && u->copied_ms != 0 &&
                    now_ms(c) >= u->copied_ms + SCHEDULE_SETTLE_MS;
     if (!settled || here == NULL || there == NULL || c->errand.phase != DSYNC_IDLE ||
@@ -239,42 +249,63 @@ static void level_modseq(struct copier *c, const Mq__Mailbox *m, const Mq__Store
     snprintf(name, sizeof(name), "%s", m->name);
     c->name_here(c, name);
     if (dsync_start_raise(&c->errand, u->name, name, here->uidnext, there->modseq) == OK) {
-        schedule_forget_state(&c->schedule, c->checked); /* it has the old number */
+        schedule_forget_state(u); /* it has the old number */
     }
 }
 
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
-    struct copier *c = r->arg;
-    schedule_take_page(&c->facts, result);
-    for (size_t i = 0; c->checked != NULL && !c->facts.elsewhere && i < result->n_mailboxes; i++) {
-        const Mq__Mailbox *m = result->mailboxes[i];
-        level_modseq(c, m, user_record_store(m, c->config->store));
+    struct copier_check *k = container_of(r, struct copier_check, record);
+    schedule_take_page(&k->facts, result);
+    bool goes_on = k->user != NULL && !k->facts.elsewhere;
+    for (size_t i = 0; goes_on && i < result->n_mailboxes; i++) {
+        level_modseq(r->arg, k->user, result->mailboxes[i]);
     }
-    return c->checked != NULL && !c->facts.elsewhere;
+    return goes_on;
 }
 
 static void on_record(struct user_record *r, enum status status)
 {
     struct copier *c = r->arg;
-    struct copy_user *u = c->checked;
+    struct copier_check *k = container_of(r, struct copier_check, record);
+    struct copy_user *u = k->user;
     bool answered = status == OK || status == STATUS_NOT_FOUND;
+    k->user = NULL;
     if (u != NULL && !c->stopping) {
-        carry_out(c, u, schedule_checked(&c->schedule, u, answered ? &c->facts : NULL, now_ms(c)),
+        carry_out(c, u, schedule_checked(&c->schedule, u, answered ? &k->facts : NULL, now_ms(c)),
                   "");
     }
 }
 
-static void check_next(struct copier *c)
+static bool is_checked(const struct copier *c, const struct copy_user *u)
 {
-    bool may = !c->check.call.waits && c->errand.phase == DSYNC_IDLE && uplink_ready(c->uplink);
-    struct copy_user *u = may ? schedule_next_check(&c->schedule, now_ms(c)) : NULL;
-    if (u != NULL) {
-        c->checked = u;
-        c->facts = (struct copy_facts){
-            .home = c->config->store, .copy = c->config->copy_store, .began_ms = now_ms(c)};
-        c->check.user = u->name;
-        user_record_ask(&c->check);
+    const struct copier_check *k = c->checks;
+    while (k < c->checks + COPIER_CHECKS && k->user != u) {
+        k++;
+    }
+    return k < c->checks + COPIER_CHECKS;
+}
+
+/* A user has one check at a time. Otherwise an old answer could follow a newer one. */
+static void begin_checks(struct copier *c)
+{
+    bool may = c->errand.phase == DSYNC_IDLE && uplink_ready(c->uplink);
+    for (struct copier_check *k = c->checks; may && k < c->checks + COPIER_CHECKS; k++) {
+        struct copy_user *u =
+            k->record.call.waits ? NULL : schedule_next_check(&c->schedule, now_ms(c));
+        if (u != NULL && is_checked(c, u)) {
+            schedule_check_at(&c->schedule, u, now_ms(c) + SCHEDULE_CHECK_MS);
+        } else if (u != NULL) {
+            *k = (struct copier_check){
+                {.uplink = c->uplink,
+                 .user = u->name,
+                 .page = on_page,
+                 .done = on_record,
+                 .arg = c},
+                u,
+                {.home = c->config->store, .copy = c->config->copy_store, .began_ms = now_ms(c)}};
+            user_record_ask(&k->record);
+        }
     }
 }
 
@@ -307,18 +338,24 @@ static bool is_on(const struct copier *c)
            c->config->names.separator != '\0';
 }
 
-/* The lanes take turns, so that the copy's Dovecot has the time to prepare each one. */
+/* Each lane costs both hosts two processes. So the first free lane takes a run, and more lanes
+ * connect only while runs wait. */
 void copier_turn(struct copier *c)
 {
     if (!is_on(c)) {
         return;
     }
-    check_next(c);
-    for (unsigned i = 0; i < c->lanes_n && schedule_has_run(&c->schedule, runs_max(c)); i++) {
-        struct copier_lane *l = &c->lanes[c->next_lane++ % c->lanes_n];
-        if (l->sender.state == SENDER_READY) {
+    unsigned dials = 0, dials_max = c->schedule.apart ? COPIER_DIALS_MAX : 1;
+    begin_checks(c);
+    for (struct copier_lane *l = c->lanes; l < c->lanes + c->lanes_n; l++) {
+        dials += l->sender.state == SENDER_CONNECTS;
+        if (l->sender.state == SENDER_READY && schedule_has_run(&c->schedule, runs_max(c))) {
             begin_run(l);
-        } else if (l->sender.state == SENDER_CLOSED && now_ms(c) >= c->dial_after_ms) {
+        }
+    }
+    bool waits = now_ms(c) >= c->dial_after_ms && schedule_has_run(&c->schedule, runs_max(c));
+    for (struct copier_lane *l = c->lanes; waits && l < c->lanes + c->lanes_n; l++) {
+        if (l->sender.state == SENDER_CLOSED && dials++ < dials_max) {
             dial(l);
         }
     }
@@ -368,10 +405,6 @@ enum status copier_start(struct copier *c)
         .dialled = on_dialled, .agreed = on_agreed, .sent = on_sent, .over = on_over};
     must(lookup_init(&c->lookup, c->config->copy_address, on_found) == OK);
     schedule_init(&c->schedule);
-    c->check.uplink = c->uplink;
-    c->check.page = on_page;
-    c->check.done = on_record;
-    c->check.arg = c;
     c->lanes = calloc(c->config->copy_limits.runs, sizeof(*c->lanes));
     if (c->lanes == NULL) {
         return STATUS_NO_MEMORY;

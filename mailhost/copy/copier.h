@@ -20,6 +20,8 @@
 #include "proto/net/lookup.h"
 
 #define COPIER_DIAL_MS    2000u /* between two tries to connect */
+#define COPIER_DIALS_MAX  4u    /* connections that are being opened */
+#define COPIER_CHECKS     16u   /* at the same time */
 #define COPIER_MODSEQ_GAP 50u   /* by which the copy may be ahead: Dovecot keeps an old log */
 
 struct copier_lane {
@@ -28,6 +30,12 @@ struct copier_lane {
     struct copy_user *user;      /* of the run; NULL: there is none */
     struct copy_user *confirmed; /* whose repair `confirm` ends; NULL: it is not under way */
     struct call confirm;
+};
+
+struct copier_check {
+    struct user_record record;
+    struct copy_user *user;  /* NULL: the check is free, or its user is forgotten meanwhile */
+    struct copy_facts facts; /* as far as the record is read */
 };
 
 struct copier {
@@ -46,16 +54,13 @@ struct copier {
     void *arg;
     struct schedule schedule;
     struct lookup lookup;
-    struct user_record check;    /* of `checked` */
-    struct copy_user *checked;   /* NULL: forgotten meanwhile */
-    struct copy_facts facts;     /* of `checked`, as far as the record is read */
+    struct copier_check checks[COPIER_CHECKS];
     struct dsync errand;         /* for commands that are no runs */
     struct copy_user *undeleted; /* whose kept mail the errand brings back; NULL: it does not */
     uint64_t undeleted_ms;       /* names that order */
     struct copier_lane *lanes;
     unsigned lanes_n;
     struct throttle throttle;
-    unsigned next_lane;
     unsigned tried; /* addresses of the other feed, in this round */
     uint64_t dial_after_ms, lookup_after_ms;
     char unreachable[RELAY_TEXT_MAX + 1]; /* why no lane gets a connection; empty: one has */
@@ -64,9 +69,10 @@ struct copier {
 
 /* NO_MEMORY: nothing is open. */
 enum status copier_start(struct copier *c);
-/* These three are the events of schedule.h. */
+/* These four are the events of schedule.h. */
 void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why);
 void copier_reported(struct copier *c, struct copy_user *u, enum copy_reason why, uint64_t digest);
+void copier_resumed(struct copier *c, struct copy_user *u);
 void copier_looked(struct copier *c, struct copy_user *u, uint64_t clean_ms, bool lost);
 /* The partner in the configuration has changed. The owner forgets or marks its users. */
 void copier_redial(struct copier *c);
@@ -74,7 +80,7 @@ void copier_redial(struct copier *c);
 void copier_touch(struct copier *c, struct copy_user *u);
 /* The user is gone from this host, or is at home elsewhere. */
 void copier_forget(struct copier *c, struct copy_user *u);
-/* In each turn of the loop: begins the runs and the check that may begin. */
+/* In each turn of the loop: begins the runs and the checks that may begin. */
 void copier_turn(struct copier *c);
 /* To be called often: for all that waits for a time. */
 void copier_tick(struct copier *c);

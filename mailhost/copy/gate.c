@@ -66,6 +66,22 @@ struct gate_session {
 
 static const char *const alpns[] = {ALPN_MAIL, NULL};
 
+/* A user may have two sessions: that of a lost connection may go on for a while. If a message goes
+ * during a run without a state, dsync gives it a new UID. So a run waits for work that takes mail
+ * away, and no prune begins beside a run. */
+static bool has_other_session(const struct gate_session *s, const char *user, enum gate_state last)
+{
+    list_each(n, &s->gate->sessions)
+    {
+        const struct gate_session *other = container_of(n, struct gate_session, link);
+        if (other != s && other->state > GATE_ASKS && other->state <= last &&
+            strcmp(other->user, user) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the end ---- */
 
 static void on_dsync_closed(struct dsync *d)
@@ -252,8 +268,10 @@ static void on_dsync_ended(struct dsync *d)
     } else if (d->end == DSYNC_OK && s->state >= GATE_RUNS && s->bounds.deleted_ms != 0) {
         s->state = GATE_PRUNES;
         prune_start(&s->prune, s->user,
-                    &(struct prune_plan){
-                        .home = s->home, .copy = s->gate->config->store, .bounds = s->bounds});
+                    &(struct prune_plan){.home = s->home,
+                                         .copy = s->gate->config->store,
+                                         .bounds = s->bounds,
+                                         .waits = has_other_session(s, s->user, GATE_ENDS)});
     } else {
         session_over(s,
                      d->end != DSYNC_OK                ? MAIL_END_FAILED
@@ -507,6 +525,9 @@ static enum mail_end admit(struct gate_session *s, const Mq__MailBegin *m)
     uint64_t now_ms = uv_now(&s->gate->loop->uv);
     s->waits_ms = s->waits_ms != 0 ? s->waits_ms : now_ms;
     enum mail_end end = s->gate->admit(s->gate, m, s->waits_ms);
+    if (end == MAIL_END_DONE && has_other_session(s, m->user, GATE_PRUNES)) {
+        end = MAIL_END_AGAIN;
+    }
     if (end == MAIL_END_AGAIN && now_ms - s->waits_ms > GATE_ADMIT_MS_MAX) {
         end = MAIL_END_UNSURE;
     }

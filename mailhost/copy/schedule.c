@@ -99,17 +99,28 @@ void schedule_reported(struct schedule *s, struct copy_user *u, enum copy_reason
     }
 }
 
-void schedule_forget_state(struct schedule *s, struct copy_user *u)
+void schedule_resumed(struct schedule *s, struct copy_user *u, uint64_t now_ms)
 {
-    s->states_bytes -= u->dsync.size;
+    u->copied_ms = u->copied_ms != 0 ? u->copied_ms : now_ms;
+    schedule_check_at(s, u, now_ms + SCHEDULE_REPORT_MS); /* for deletions from before our start */
+}
+
+bool schedule_is_copied(const struct copy_user *u)
+{
+    return u->state == COPY_IDLE && u->copied_ms != 0 && u->repair.kind == REPAIR_NONE &&
+           u->repeats < SCHEDULE_REPEATS_MAX && u->comparisons == 0;
+}
+
+void schedule_forget_state(struct copy_user *u)
+{
     buffer_deinit(&u->dsync);
 }
 
-void schedule_forget(struct schedule *s, struct copy_user *u)
+void schedule_forget(struct copy_user *u)
 {
     list_remove(&u->queue);
     list_remove(&u->checks);
-    schedule_forget_state(s, u);
+    schedule_forget_state(u);
     *u = (struct copy_user){.name = u->name,
                             .important = u->important,
                             .unreadable = u->unreadable,
@@ -149,7 +160,9 @@ static enum copy_queue next_queue(const struct schedule *s, unsigned runs_max)
         (runs_max > 1 || any == slow || s->runs_total % 2)) {
         return slow;
     }
-    return any < COPY_LONG_FIRST || s->long_runs + 1 < runs_max ? any : COPY_QUEUES;
+    bool has_lane = s->long_runs + 1 < runs_max &&
+                    (s->long_runs < SCHEDULE_LONG_MIN || s->long_runs < runs_max / 4);
+    return any < COPY_LONG_FIRST || has_lane ? any : COPY_QUEUES;
 }
 
 static bool undeletes_here(const struct copy_user *u)
@@ -204,16 +217,6 @@ void schedule_apart(struct schedule *s, struct copy_user *u)
 
 /* ---- the end of a run ---- */
 
-static void keep_state(struct schedule *s, struct copy_user *u, struct buffer *state)
-{
-    schedule_forget_state(s, u);
-    if (s->states_bytes + state->size <= SCHEDULE_STATES_BYTES_MAX) {
-        u->dsync = *state;
-        memset(state, 0, sizeof(*state));
-        s->states_bytes += u->dsync.size;
-    }
-}
-
 static bool is_stuck(const struct copy_user *u)
 {
     return u->repair_failures >= SCHEDULE_PROBLEM_FAILURES;
@@ -224,7 +227,7 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
 {
     bool has_mail = u->again && u->why == COPY_CHANGED;
     if (r->began || r->probes) { /* a run without a state removes a probe that is left over */
-        schedule_forget_state(s, u);
+        schedule_forget_state(u);
     }
     u->failed_ms = u->failures == 0 ? now_ms : u->failed_ms;
     u->rest_until_ms = now_ms + least(patience_ms(u->failures++),
@@ -297,7 +300,7 @@ static struct schedule_step repaired(struct schedule *s, struct copy_user *u, co
     bool same_order =
         u->repair.kind == r->repair.kind && u->repair.ordered_ms == r->repair.ordered_ms;
     bool was_stuck = is_stuck(u);
-    schedule_forget_state(s, u);
+    schedule_forget_state(u);
     u->repair_failures = 0;
     bool last = same_order && r->repair.step == REPAIR_TIDY && r->way == MAIL_TO_COPY;
     bool again = last && r->end == MAIL_END_AGAIN && !r->must_gain;
@@ -337,7 +340,7 @@ struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, con
     u->state = COPY_IDLE;
     u->ended_ms = now_ms;
     if (r->end == MAIL_END_NOT_HOME || !list_linked(&u->checks)) {
-        schedule_forget(s, u); /* its home copies it */
+        schedule_forget(u); /* its home copies it */
         return (struct schedule_step){.problem = PROBLEM_ENDS};
     }
     u->storage = r->end == MAIL_END_SAME_STORAGE ? STORAGE_SAME : u->storage;
@@ -349,7 +352,9 @@ struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, con
     }
     uint64_t took_ms = now_ms - r->started_ms;
     u->slow = u->dsync.size > 0 && r->prune.deleted_ms == 0 && took_ms > SCHEDULE_SLOW_MS;
-    keep_state(s, u, state);
+    schedule_forget_state(u);
+    u->dsync = *state;
+    *state = (struct buffer){0};
     return copied(s, u, r, r->prune.deleted_ms != 0 ? 0 : took_ms, now_ms);
 }
 
@@ -488,6 +493,11 @@ static bool follow_deletions(struct schedule *s, struct copy_user *u, const stru
         case DELETIONS_LOOKED:
             u->deletions = DELETIONS_DUE;
             u->bounds.gained_ms = f->record_ms;
+            /* A gate that restarts forgets the expunges that runs have named (prune.h). Only a run
+             * without a state names them again. */
+            if (f->strays && u->prunes > 0 && u->state != COPY_RUNS) {
+                schedule_forget_state(u);
+            }
             break;
         case DELETIONS_DUE:
             break;
@@ -511,7 +521,7 @@ static bool fill_copy(struct schedule *s, struct copy_user *u, const struct copy
         now_ms >= u->compared_ms + backoff_ms(SCHEDULE_SETTLE_MS, vain, SCHEDULE_PATIENCE_MAX_MS)) {
         u->comparisons++;
         u->compared_ms = now_ms;
-        schedule_forget_state(s, u);
+        schedule_forget_state(u);
         schedule_mark(s, u, COPY_UNKNOWN, now_ms);
     }
     return u->comparisons > 1;
@@ -536,7 +546,7 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
         u->repair_ms = 0;
     }
     if (ordered || unconfirmed) {
-        schedule_forget_state(s, u);
+        schedule_forget_state(u);
         wake(s, u, now_ms);
     }
     bool undeletes = undeletes_here(u);

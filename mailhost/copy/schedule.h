@@ -12,9 +12,9 @@
  * that fails half way spoils the state, and the next one compares everything. A user who fails
  * waits longer each time, but new mail shortens that.
  *
- * When the feed starts it does not know what the copy lacks. So each user gets one run. Such long
- * runs always have one lane, and never all, so new mail does not wait for a first copy. Important
- * users go first; otherwise the oldest change does.
+ * When the feed starts, each user gets one run unless the copy is known to have all
+ * (mailhost/resume.h). Such long runs always have one lane, and at most a quarter of all, so new
+ * mail does not wait for a first copy. Important users go first; otherwise the oldest change does.
  *
  * The exit code of a run proves nothing. So a *check* reads the user's record some time after each
  * run, and all users have one in turn. Mail that the copy still lacks gets a run that compares
@@ -45,7 +45,7 @@
 #define SCHEDULE_SETTLE_MS        30000u /* the same, before we believe that it will not */
 #define SCHEDULE_CHECK_MS         200u   /* from one check in turn to the next */
 #define SCHEDULE_HELD_MS          3000u  /* between the checks of a user with held deletions */
-#define SCHEDULE_STATES_BYTES_MAX (32u * 1024u * 1024u) /* of all users; one without compares all */
+#define SCHEDULE_LONG_MIN         3u     /* lanes for long runs, if a quarter of all is less */
 #define SCHEDULE_REPEATS_MAX      4u /* in a row: the copy may be unable to take a folder's name */
 #define SCHEDULE_READ_FAILURES    2u /* in a row: a message may be unreadable */
 #define SCHEDULE_PROBLEM_FAILURES 3u /* of one user in a row: one may be a server that restarts */
@@ -117,7 +117,7 @@ struct schedule {
     struct list in_turn, timed;                /* all users, for their checks */
     uint64_t in_turn_ms;                       /* of the next check in turn */
     unsigned runs, long_runs;                  /* under way */
-    uint64_t runs_total, states_bytes;
+    uint64_t runs_total;
     bool apart; /* the two stores are not one storage */
 };
 
@@ -155,6 +155,10 @@ void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why
  * (dsync_state.h); 0: there is none. */
 void schedule_reported(struct schedule *s, struct copy_user *u, enum copy_reason why,
                        uint64_t digest, uint64_t now_ms);
+/* The copy had all of this user when the feed started. That counts as a run. */
+void schedule_resumed(struct schedule *s, struct copy_user *u, uint64_t now_ms);
+/* Has a run brought all that the feed has reported? */
+bool schedule_is_copied(const struct copy_user *u);
 /* A visit has ended. clean_ms: the record has all that the user had then. lost: the visit has found
  * messages gone. */
 struct schedule_step schedule_looked(struct schedule *s, struct copy_user *u, uint64_t clean_ms,
@@ -175,9 +179,9 @@ void schedule_take_page(struct copy_facts *f, const Mq__QueryResult *page);
 struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
                                       const struct copy_facts *f, uint64_t now_ms);
 /* The user is gone from this host, or is at home elsewhere. A run under way still ends. */
-void schedule_forget(struct schedule *s, struct copy_user *u);
+void schedule_forget(struct copy_user *u);
 /* Its next run compares everything. */
-void schedule_forget_state(struct schedule *s, struct copy_user *u);
+void schedule_forget_state(struct copy_user *u);
 
 /* ---- what comes next ---- */
 

@@ -57,13 +57,38 @@ static enum status body_length(const uint8_t *data, const uint8_t *end, size_t *
     return s;
 }
 
+/* name: of an event, or of an IMAP command. */
+static enum user_hint kind_of(const char *name)
+{
+    static const struct {
+        const char *name;
+        enum user_hint kind;
+    } kinds[] = {{"mail_delivery_finished", HINT_MAIL},
+                 {"mail_user_session_finished", HINT_MESSAGES},
+                 {"APPEND", HINT_MESSAGES},
+                 {"CLOSE", HINT_MESSAGES},
+                 {"COPY", HINT_MESSAGES},
+                 {"EXPUNGE", HINT_MESSAGES},
+                 {"MOVE", HINT_MESSAGES},
+                 {"REPLACE", HINT_MESSAGES},
+                 {"FETCH", HINT_FLAGS},
+                 {"STORE", HINT_FLAGS}};
+    for (size_t i = 0; name != NULL && i < sizeof(kinds) / sizeof(*kinds); i++) {
+        if (strcasecmp(name + (strncasecmp(name, "UID ", 4) == 0 ? 4 : 0), kinds[i].name) == 0) {
+            return kinds[i].kind;
+        }
+    }
+    return HINT_EVENT;
+}
+
 static void hint_of(const uint8_t *body, size_t size, struct hint *out)
 {
     json_t *event = json_loadb((const char *)body, size, JSON_DISABLE_EOF_CHECK, NULL);
     const json_t *fields = json_object_get(event, "fields");
     const char *user = json_string_value(json_object_get(fields != NULL ? fields : event, "user"));
-    const char *name = json_string_value(json_object_get(event, "event"));
-    *out = (struct hint){.delivery = name != NULL && strcmp(name, "mail_delivery_finished") == 0};
+    const json_t *command = json_object_get(fields, "cmd_name");
+    *out = (struct hint){.kind = kind_of(json_string_value(json_object_get(event, "event")))};
+    out->kind = out->kind == HINT_EVENT ? kind_of(json_string_value(command)) : out->kind;
     if (user != NULL && doveadm_user_valid(user)) {
         snprintf(out->user, USER_NAME_MAX + 1, "%s", user);
     }

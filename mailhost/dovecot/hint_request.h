@@ -15,9 +15,20 @@
 #define HINT_HEADER_MAX (8u * 1024u)
 #define HINT_BODY_MAX   (64u * 1024u)
 
+/* What may have changed. Of two hints about a user the later one in this list counts. */
+enum user_hint {
+    HINT_NONE,
+    HINT_FLAGS,    /* a client has set some, or has fetched a message */
+    HINT_MESSAGES, /* a client has added, moved or deleted some */
+    HINT_EVENT,    /* any other event of Dovecot */
+    HINT_MAIL,     /* a message was delivered */
+    HINT_TOUCH,    /* of a person */
+    HINT_REMOVED   /* the record has nothing of the user any more */
+};
+
 struct hint {
     char user[USER_NAME_MAX + 1]; /* empty: none */
-    bool delivery;                /* a message was delivered */
+    enum user_hint kind;          /* HINT_FLAGS to HINT_MAIL */
 };
 
 static inline bool hint_request_is_line(const uint8_t *data, size_t size)

@@ -48,9 +48,9 @@ static void add_exporter(struct sentence *s, const char *hints, uint32_t version
     }
 }
 
-/* Any local user could listen at the port while the feed is down. So an event has only the name of
- * its user. Dovecot has no event for a \Seen that a FETCH has set, but such a FETCH asks for a body
- * without PEEK. */
+/* Any local user could listen at the port while the feed is down. So an event has only the names of
+ * its user and its command. Dovecot has no event for a \Seen that a FETCH has set, but such a FETCH
+ * asks for a body without PEEK. */
 static void add_metrics(struct sentence *s)
 {
     static const char *const metrics[][2] = {
@@ -72,7 +72,7 @@ static void add_metrics(struct sentence *s)
                      "metric mailquorum_%s {\n"
                      "  exporter = mailquorum\n"
                      "  exporter_include = name fields\n"
-                     "  fields = user\n"
+                     "  fields = user cmd_name\n"
                      "  filter = %s\n}\n",
                      metrics[i][0], metrics[i][1]);
     }
@@ -89,6 +89,8 @@ static void add_metrics(struct sentence *s)
     "    subscriptions = no\n"
 #define SERVER_COMMENT \
     "\n# doveadm-server keeps what it deletes, has no quota, and serves many runs.\n"
+/* Each worker of the helper (HELPER_WORKERS_MAX) may hold one. Dovecot's default is 100. */
+#define SERVER_PROCESSES "  process_limit = 300\n}\n"
 
 /* The target is the namespace itself. Only then the quota leaves it out. */
 static void add_retention_2_3(struct sentence *s, const char *directory)
@@ -105,7 +107,7 @@ static void add_retention_2_3(struct sentence *s, const char *directory)
                  "    -o plugin/lazy_expunge=" KEPT_PREFIX
                  " \\\n"
                  "    -o plugin/lazy_expunge_only_last_instance=no -o plugin/quota_rule=*:bytes=0\n"
-                 "  service_count = 1000\n}\n",
+                 "  service_count = 1000\n" SERVER_PROCESSES,
                  directory);
 }
 
@@ -134,7 +136,7 @@ static void add_retention_2_4(struct sentence *s, const char *directory)
                  "  executable = doveadm-server -o lazy_expunge_mailbox=" KEPT_PREFIX
                  "all \\\n"
                  "    -o lazy_expunge_only_last_instance=no -o quota_enforce=no\n"
-                 "  restart_request_count = 1000\n}\n",
+                 "  restart_request_count = 1000\n" SERVER_PROCESSES,
                  directory);
 }
 

@@ -32,6 +32,8 @@ enum dsync_task {
     DSYNC_LIST, /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */
     /* The messages in `guid` from `modseq` on, and the one with the sequence number `messages`: */
     DSYNC_CHANGES, /* UID, GUID, MODSEQ, flags, date, size */
+    DSYNC_UIDS,    /* no run. The text of DSYNC_OK has the UIDs in `guid`, as IMAP writes them */
+    DSYNC_STAMPS,  /* no run; see stamp.h */
     /* No runs (work_folder.h). The text has UIDs, as IMAP writes them: */
     DSYNC_LEND,
     DSYNC_KEEP,

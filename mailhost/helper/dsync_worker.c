@@ -16,6 +16,7 @@
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/kept.h"
 #include "mailhost/helper/reader.h"
+#include "mailhost/helper/stamp.h"
 #include "mailhost/helper/undelete.h"
 #include "mailhost/helper/work_folder.h"
 
@@ -31,6 +32,8 @@ struct worker {
     int door_fd;
     char silence[24]; /* seconds after which dsync gives up */
     struct reading reading;
+    struct uid_set uids;
+    struct stamps stamps;
     uint64_t resolved[RESOLVED_MAX]; /* hashes of names that Dovecot resolves to themselves */
 };
 
@@ -213,6 +216,21 @@ static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *
                  "mailbox-guid", guid, "(", "modseq", modseq, "OR", anchor, ")"));
 }
 
+static bool fetch_uids(struct worker *w, const struct dsync_mailbox *m)
+{
+    struct doveadm_server *s = &w->dovecot;
+    char guid[UUID_TEXT_SIZE];
+    const char *value;
+    uuid_format(&m->guid, guid);
+    w->uids.n = w->uids.size = 0;
+    bool whole = doveadm_server_run(s, WORDS("fetch", "uid", "mailbox-guid", guid));
+    while (whole && (value = doveadm_server_value(s)) != NULL) {
+        whole = uid_set_add(&w->uids, (uint32_t)strtoul(value, NULL, 10)) ||
+                doveadm_server_fail(s, DSYNC_FAILED, "the UIDs have too many gaps");
+    }
+    return whole;
+}
+
 /* doveadm takes no empty list. */
 static bool replace_flags(struct doveadm_server *s, const struct dsync_mailbox *m, const char *uids)
 {
@@ -237,10 +255,10 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
     return o->task < DSYNC_TASKS && IS_STRING(o->user) && doveadm_user_valid(o->user) &&
            IS_STRING(o->mailbox.name) && IS_STRING(o->names.prefix) &&
            text_n <= (uids ? UID_SET_BYTES_MAX : DSYNC_STATE_MAX) &&
-           strspn(text, uids ? "0123456789:," : base64) == text_n;
+           (o->task == DSYNC_STAMPS || strspn(text, uids ? "0123456789:," : base64) == text_n);
 }
 
-static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
+static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
 {
     struct doveadm_server *s = &w->dovecot;
     s->user = o->user;
@@ -274,6 +292,11 @@ static bool carry_out(struct worker *w, struct dsync_order *o, const char *text)
             return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
         case DSYNC_CHANGES:
             return fetch_changes(s, &o->mailbox);
+        case DSYNC_UIDS:
+            return fetch_uids(w, &o->mailbox);
+        case DSYNC_STAMPS:
+            stamp_users(s, o->names.prefix, text, &w->stamps);
+            return true;
         case DSYNC_WHY:
             return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
@@ -331,12 +354,16 @@ static void work(struct worker *w)
         order_valid(&order.o, order.text, text_n) && feed_config_follows(s->config, order.o.user)
             ? carry_out(w, &order.o, order.text)
             : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
-    bool looks = order.o.task == DSYNC_LIST || order.o.task == DSYNC_CHANGES;
+    bool looks = order.o.task >= DSYNC_LIST && order.o.task <= DSYNC_UIDS;
     if (!done && s->logged && !looks) { /* a look that fails is made again in the slow way */
         (void)doveadm_server_log_is_clean(s);
     }
     if (!done) {
         say(w, s->end, s->why, strlen(s->why), -1);
+    } else if (order.o.task == DSYNC_UIDS) {
+        say(w, DSYNC_OK, w->uids.text, w->uids.size, -1);
+    } else if (order.o.task == DSYNC_STAMPS) {
+        say(w, DSYNC_OK, (const char *)&w->stamps, sizeof(w->stamps), -1);
     } else if (looks) {
         bool fits = s->answer_n <= DSYNC_STATE_MAX;
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);

@@ -4,7 +4,7 @@
 /* A person's hint ends the patience of a user whose last visit failed. */
 static void follow(struct hinted *h, struct feed_user *u, uint64_t now)
 {
-    bool touched = u->hint >= HINT_TOUCH;
+    bool touched = u->hint >= HINT_TOUCH, quick = h->world->quick && u->hint < HINT_EVENT;
     if (u->hint == HINT_REMOVED || (touched && u->unread_ms != 0)) {
         u->unread_ms = u->unread_ms != 0 ? now : 0;
         feed_user_unload(u);
@@ -12,16 +12,23 @@ static void follow(struct hinted *h, struct feed_user *u, uint64_t now)
     u->hint = HINT_NONE;
     u->hints_from_ms = now + HINTED_REST_MS;
     list_remove(&u->hinted);
+    u->quick |= quick;
     if (touched) {
         u->patient_until_ms = 0;
     } else if (u->state == USER_WAITING) {
         return; /* it will be visited */
     }
-    if (!u->loaded || u->apart || u->failures > 0 || sweep_add(&h->look, u) != OK) {
+    if (quick || !u->loaded || u->apart || u->failures > 0 || sweep_add(&h->look, u) != OK) {
         h->visit(h, u);
     } else {
         h->looked++;
     }
+}
+
+static bool sets_flags(const struct hinted *h, const struct feed_user *u, uint64_t now)
+{
+    return h->world->quick && u->hint == HINT_FLAGS && now < u->client_ms + HINTED_PAUSE_MS &&
+           now < u->hinted_ms + HINTED_FLAGS_MS;
 }
 
 /* A visit that is under way may have missed the change. So the hint waits for the end of that
@@ -35,7 +42,7 @@ static uint32_t follow_those_whose_time_has_come(struct hinted *h, uint64_t now)
         if (n == HINTED_USERS_MAX) {
             break;
         }
-        if (u->state != USER_RUNNING && u->hints_from_ms <= now) {
+        if (u->state != USER_RUNNING && u->hints_from_ms <= now && !sets_flags(h, u, now)) {
             follow(h, u, now);
             n++;
         }
@@ -79,6 +86,7 @@ void hinted_add(struct hinted *h, struct feed_user *u, enum user_hint hint)
 {
     u->hint = hint > u->hint ? hint : u->hint;
     if (!list_linked(&u->hinted)) {
+        u->hinted_ms = uv_now(h->world->loop);
         list_push_back(&h->users, &u->hinted);
     }
 }

@@ -5,16 +5,23 @@
  * The first hint is followed at once. While looks find nothing, later ones wait for the budget
  * (budget.h). A look has each user once in HINTED_REST_MS, whoever asks: later hints wait together
  * for the next look. A user whose last visit failed is in no look, as in a sweep, but is visited by
- * itself. A look that fails is not made again: the next sweep sees the same. */
+ * itself.
+ *
+ * Where mail is copied, hints about flags and messages need no look: they get a quick visit. A
+ * client sets one flag after the other, so that visit waits until the client pauses.
+ *
+ * A look that fails is not made again: the next sweep sees the same. */
 #ifndef MQ_MAILHOST_MAILBOX_HINTED_H
 #define MQ_MAILHOST_MAILBOX_HINTED_H
 
 #include "mailhost/mailbox/budget.h"
 #include "mailhost/mailbox/sweep.h"
 
-#define HINTED_LOOK_MS   200u  /* from the start of one look to the next, at least */
-#define HINTED_REST_MS   1000u /* the same for one user */
-#define HINTED_USERS_MAX 200u  /* in one look */
+#define HINTED_LOOK_MS   200u   /* from the start of one look to the next, at least */
+#define HINTED_REST_MS   1000u  /* the same for one user */
+#define HINTED_PAUSE_MS  1500u  /* after the last flag */
+#define HINTED_FLAGS_MS  15000u /* after the first one, at most */
+#define HINTED_USERS_MAX 200u   /* in one look */
 
 struct hinted {
     struct visit_world *world; /* borrowed, as the budget */

@@ -21,7 +21,7 @@
 #include "mailhost/helper/reader.h"
 #include "mailhost/mailbox/visit.h"
 
-#define READBACK_LANES          4u
+#define READBACK_LANES          16u
 #define READBACK_BYTES_MAX      (32u * 1024u * 1024u) /* of a batch with more than one message */
 #define READBACK_REST_MIN_MS    2000u
 #define READBACK_REST_MAX_MS    300000u

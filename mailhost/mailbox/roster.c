@@ -5,6 +5,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/hash.h"
+
 void roster_init(struct roster *r, uint32_t users_max)
 {
     r->users_n = 0;
@@ -139,6 +141,22 @@ void feed_user_unload(struct feed_user *u)
 {
     u->loaded = false;
     u->mailboxes_n = 0;
+    u->stamp = u->clean_stamp = 0;
+}
+
+uint64_t roster_digest(const struct feed_user *u)
+{
+    uint64_t digest = HASH_START;
+    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
+        const struct feed_mailbox *m = &u->mailboxes[i];
+        const struct pull_cursor *c = &m->cursor;
+        uint64_t facts[] = {m->name_hash, m->subscribed, c->uidvalidity, c->uidnext, c->modseq};
+        if (m->present) {
+            digest =
+                hash_bytes(hash_bytes(digest, &m->guid, sizeof(m->guid)), facts, sizeof(facts));
+        }
+    }
+    return u->loaded ? digest : 0;
 }
 
 bool roster_refilled(const struct feed_mailbox *m, const struct listing_row *row)

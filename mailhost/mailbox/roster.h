@@ -13,6 +13,7 @@
 #include "base/identity.h"
 #include "base/list.h"
 #include "mailhost/copy/copier.h"
+#include "mailhost/dovecot/hint_request.h"
 #include "mailhost/dovecot/imap_pull.h"
 #include "mailhost/dovecot/listing.h"
 #include "mailhost/cluster/ask.h"
@@ -56,13 +57,6 @@ struct feed_mailbox {
 struct user_stuck; /* mailhost/mailbox/stuck.h */
 
 enum user_state { USER_IDLE, USER_WAITING, USER_RUNNING };
-enum user_hint {
-    HINT_NONE,
-    HINT_EVENT,  /* of Dovecot */
-    HINT_MAIL,   /* the same: a message was delivered */
-    HINT_TOUCH,  /* of a person */
-    HINT_REMOVED /* the record has nothing of the user any more */
-};
 
 struct feed_user {
     struct list link;  /* bucket */
@@ -70,6 +64,7 @@ struct feed_user {
     enum user_state state;
     struct list hinted; /* until somebody has looked at it */
     enum user_hint hint;
+    uint64_t hinted_ms; /* of the first hint that waits */
     struct feed_mailbox *mailboxes;
     uint32_t mailboxes_n, mailboxes_capacity;
     bool loaded;
@@ -78,6 +73,7 @@ struct feed_user {
     bool apart;      /* kept out of the common listing: its own was slow, or not whole */
     bool slow;       /* apart, and in no listing but its own */
     bool lease_said;
+    bool in_resume_file;
     bool inbox_replaced; /* it has this problem, even if the list of problems has no room */
     struct uuid died_at; /* the mailbox its last session could not get over; zero: none */
     /* The mailbox with messages whose size Dovecot cannot read, and pull_cursor.sizeless for it. */
@@ -114,10 +110,16 @@ struct feed_user {
     /* A digest of its mailboxes in the last sweep, and the one for which it was copied without a
      * report. 0: it has no mailbox. */
     uint64_t listed, listed_copied;
-    bool expects_mail; /* its next visit is a quick one */
+    /* Of its files (mailhost/helper/stamp.h): in the last sweep, and before the last listing that
+     * found no change. 0: not known. */
+    uint64_t stamp, clean_stamp;
+    bool stamp_misled; /* a listing has found a change that the stamp did not show */
+    bool quick;        /* its next visit is a quick one */
     bool delivered;    /* a hint has said so since its last visit began */
-    bool copier_looks; /* the copier has asked for it, and expects no mail */
     unsigned misled;   /* such visits in a row that found nothing */
+    /* roster_digest() when the copy had all, before this feed started. 0: not known, or its first
+     * visit is over. */
+    uint64_t resumes;
     struct copy_user copy;
     struct readback_user readback;
     char name[];
@@ -141,6 +143,8 @@ struct feed_mailbox *feed_user_find(struct feed_user *u, const struct uuid *guid
 enum status feed_user_get(struct feed_user *u, const struct uuid *guid,
                           struct feed_mailbox **out_m);
 void feed_user_unload(struct feed_user *u);
+/* Of the names, subscriptions and numbers of its mailboxes. 0: they are not loaded. */
+uint64_t roster_digest(const struct feed_user *u);
 uint64_t feed_name_hash(const char *name);
 /* Has the mailbox more new messages than new UIDs? Then old messages are back, with old MODSEQs. */
 bool roster_refilled(const struct feed_mailbox *m, const struct listing_row *row);

@@ -12,10 +12,12 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/must.h"
+#include "mailhost/helper/stamp.h"
 #include "mailhost/mailbox/stuck.h"
 #include "mailhost/dovecot/doveadm.h"
 
 static void chunk_next(struct sweep *s);
+static void stamps_next(struct sweep *s);
 
 void sweep_init(struct sweep *s, struct visit_world *world, struct roster *roster)
 {
@@ -94,6 +96,7 @@ static void user_add(struct sweep *s, const char *name)
         }
         s->dirty(s, u);
     }
+    u->stamp = 0;
     u->listed = public || u->slow ? s->number : 0; /* no listing shows that these are unchanged */
     if ((u->loaded || s->lists_all) && !u->slow &&
         buffer_append(u->apart ? &s->apart : &s->users, name, strlen(name) + 1) != OK) {
@@ -223,6 +226,13 @@ static void lines_output(struct child *c, const uint8_t *data, size_t size)
 static void users_known(struct sweep *s)
 {
     s->world->nobody_listed = s->users_seen == 0;
+    stamps_next(s);
+}
+
+static void listings_start(struct sweep *s)
+{
+    s->users_at = s->chunk_from = 0;
+    s->before_listings_us = s->cpu_us;
     s->apart_from = s->users.size;
     if (buffer_append(&s->users, s->apart.data, s->apart.size) != OK) {
         finish(s, STATUS_TOO_BIG);
@@ -250,6 +260,93 @@ static void users_ended(struct child *c)
     }
     s->answered = true;
     users_known(s);
+}
+
+/* ---- stamps ---- */
+
+/* Drops the users of the chunk who need no listing. stamps: NULL if there are none. */
+static void take_stamps(struct sweep *s, const struct stamps *stamps)
+{
+    for (size_t at = s->chunk_from, i = 0, size; at < s->users_at; at += size, i++) {
+        const char *name = (const char *)s->users.data + at;
+        struct feed_user *u = roster_find(s->roster, name);
+        bool in_turn = s->stamped_n++ - s->turn_at < SWEEP_IN_TURN;
+        size = strlen(name) + 1;
+        u->stamp = stamps != NULL ? stamps->users[i] : 0;
+        if (in_turn || u->stamp == 0 || u->stamp != u->clean_stamp || u->pending_since_ms != 0) {
+            memmove(s->users.data + s->kept, name, size);
+            s->kept += size;
+            s->kept_n++;
+            s->changed_n += u->stamp != 0 && u->stamp != u->clean_stamp;
+        }
+    }
+    s->chunk_from = s->users_at;
+}
+
+static void on_stamps(struct dsync *d)
+{
+    struct sweep *s = d->arg;
+    const struct stamps *stamps = (const void *)d->state.data;
+    if (s->stopping) {
+        finish(s, STATUS_CANCELED);
+        return;
+    }
+    if (d->end != DSYNC_OK || d->state.size != sizeof(*stamps)) {
+        s->users_at = s->users.size; /* all the others are listed */
+        stamps = NULL;
+    }
+    s->cpu_us += stamps != NULL ? stamps->cpu_us : 0;
+    take_stamps(s, stamps);
+    stamps_next(s);
+}
+
+static enum status ask_stamps(struct sweep *s)
+{
+    struct buffer text = {0};
+    enum status status = OK;
+    const char *first = (const char *)s->users.data + s->users_at;
+    for (unsigned i = 0; status == OK && i < STAMP_USERS_MAX && s->users_at < s->users.size; i++) {
+        struct feed_user *u = roster_find(s->roster, (const char *)s->users.data + s->users_at);
+        uint32_t folders = 0;
+        for (uint32_t k = 0; k < u->mailboxes_n; k++) {
+            folders += u->mailboxes[k].present;
+        }
+        status = stamp_ask(&text, u->name, folders, u->stamp_misled);
+        u->stamp_misled = false;
+        s->users_at += strlen(u->name) + 1;
+    }
+    s->stamper->ended = on_stamps;
+    s->stamper->arg = s;
+    status = status == OK ? buffer_append(&text, "", 1) : status;
+    status = status == OK ? dsync_start(s->stamper, DSYNC_STAMPS, first, NULL, (char *)text.data)
+                          : status;
+    buffer_deinit(&text);
+    return status;
+}
+
+static void stamps_next(struct sweep *s)
+{
+    s->step = SWEEP_STAMPS;
+    bool pays = s->stamper != NULL && s->users_seen > SWEEP_IN_TURN &&
+                s->world->config->names.separator != '\0';
+    if (pays && s->users_at < s->users.size && ask_stamps(s) == OK) {
+        return;
+    }
+    s->users_at = s->users.size;
+    take_stamps(s, NULL);
+    s->users.size = s->kept;
+    s->turn_at = s->turn_at + SWEEP_IN_TURN < s->stamped_n ? s->turn_at + SWEEP_IN_TURN : 0;
+    listings_start(s);
+}
+
+/* The stamp is older than the listing, so any later change gives another one. */
+static void keep_stamp(struct sweep *s, struct feed_user *u)
+{
+    if (s->whole) {
+        bool clean = u->loaded && u->pending_since_ms == 0 && u->state == USER_IDLE;
+        u->stamp_misled = !clean && u->stamp != 0 && u->stamp == u->clean_stamp;
+        u->clean_stamp = clean ? u->stamp : 0;
+    }
 }
 
 /* ---- chunks ---- */
@@ -442,6 +539,7 @@ static void on_ended(struct child *c)
         }
     } else {
         each_of_chunk(s, compare_subscribed);
+        each_of_chunk(s, keep_stamp);
     }
     s->chunk_from = s->users_at;
     chunk_next(s);
@@ -577,6 +675,8 @@ void sweep_start(struct sweep *s)
     begin(s);
     s->whole = true;
     s->users_seen = 0;
+    s->stamped_n = s->kept_n = s->changed_n = 0;
+    s->kept = s->before_listings_us = 0;
     s->names_refused = 0;
     buffer_clear(&s->users);
     buffer_clear(&s->apart);
@@ -590,10 +690,19 @@ void sweep_start(struct sweep *s)
     settings_start(s, SWEEP_SETTINGS);
 }
 
+uint64_t sweep_vain_us(const struct sweep *s)
+{
+    return s->cpu_us -
+           (s->changed_n > 0 ? (s->cpu_us - s->before_listings_us) * s->changed_n / s->kept_n : 0);
+}
+
 void sweep_stop(struct sweep *s)
 {
     if (s->step != SWEEP_IDLE) {
         s->stopping = true;
         child_kill(&s->child);
+    }
+    if (s->step == SWEEP_STAMPS) {
+        dsync_cancel(s->stamper);
     }
 }

@@ -5,6 +5,10 @@
  *                  and user databases. No user is visited before they are known
  *   SECTIONS       the same for Dovecot 2.4, which prints it in another way
  *   USERS          the users file, or `doveadm user '*'`
+ *   STAMPS         only in a large store whose mail is copied: the helper looks at the files of
+ *                  each user (mailhost/helper/stamp.h). A user whose files are as before its last
+ *                  listing needs none. The stamps may miss something, such as a new location in
+ *                  the user database. So SWEEP_IN_TURN users of each sweep are listed all the same
  *   STATUS         doveadm mailbox status -F, for SWEEP_USERS_MAX users at a time, compared with
  *                  the roster row by row
  *   SUBSCRIPTIONS  doveadm mailbox list -s -F, the same users
@@ -36,6 +40,7 @@
 #include "mailhost/mailbox/visit.h"
 
 #define SWEEP_USERS_MAX 200u /* in one listing */
+#define SWEEP_IN_TURN   50u
 #define SWEEP_FILE_MAX  (32u * 1024u * 1024u)
 
 enum sweep_step {
@@ -43,6 +48,7 @@ enum sweep_step {
     SWEEP_SETTINGS,
     SWEEP_SECTIONS,
     SWEEP_USERS,
+    SWEEP_STAMPS,
     SWEEP_STATUS,
     SWEEP_SUBSCRIPTIONS
 };
@@ -53,6 +59,11 @@ struct sweep {
     enum sweep_step step;
     uint32_t number; /* of this sweep or look, never 0 */
     struct child child;
+    struct dsync *stamper; /* set by the owner, and borrowed; NULL: all users are listed */
+    size_t kept;           /* bytes of `users` that are to be listed, while stamps are taken */
+    uint32_t stamped_n, kept_n, changed_n; /* users; changed_n: kept because of a new stamp */
+    uint32_t turn_at;                      /* the first one that is listed in turn */
+    uint64_t before_listings_us;
     struct listing listing;
     struct buffer settings; /* being read; see visit_world */
     struct config_sections sections;
@@ -85,6 +96,8 @@ void sweep_start(struct sweep *s);
 enum status sweep_add(struct sweep *s, const struct feed_user *u);
 /* Looks at the users that were added, and forgets them at its end. Otherwise as sweep_start(). */
 void sweep_look(struct sweep *s);
+/* For budget.h: cpu_us of the last sweep, without the listings that new stamps have caused. */
+uint64_t sweep_vain_us(const struct sweep *s);
 /* Ends it early; done() comes with CANCELED if it was under way. */
 void sweep_stop(struct sweep *s);
 

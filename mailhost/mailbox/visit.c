@@ -25,7 +25,7 @@ static void forget_boxes(struct visit *v)
     }
 }
 
-void visit_closed(struct visit *v)
+static void note_changes(struct visit *v)
 {
     for (uint32_t i = 0; i < v->boxes_n; i++) {
         const struct visit_box *b = &v->boxes[i];
@@ -33,6 +33,11 @@ void visit_closed(struct visit *v)
         v->gained |= came > 0 || b->messages > b->had;
         v->shrunk |= b->messages < (uint64_t)b->had + came;
     }
+}
+
+void visit_closed(struct visit *v)
+{
+    note_changes(v);
     forget_boxes(v);
     free(v->boxes);
     free(v->gone);
@@ -696,11 +701,21 @@ bool visit_in_vain(const struct visit *v)
 
 void visit_advance(struct visit *v)
 {
+    const struct feed_user *u = v->user;
     switch (v->step) {
         case VISIT_CURSORS:
-            listing_start(v);
+            v->resumes = u->resumes != 0 && u->resumes == roster_digest(u) && !v->one_sided;
+            if (v->dovecot != NULL && u->mailboxes_n > 0 && u->failures == 0 && !u->holding &&
+                !v->subscriptions_wanted) {
+                visit_quick_start(v);
+            } else {
+                listing_start(v);
+            }
             break;
         case VISIT_QUICK: /* it was not enough */
+            if (v->reported) {
+                note_changes(v);
+            }
             forget_boxes(v);
             imap_pull_deinit(&v->pull);
             v->digest = 0;
@@ -746,10 +761,7 @@ void visit_start(struct visit *v, struct visit_world *world, struct feed_user *u
     world->counters->visits++;
     v->step = VISIT_CURSORS;
     v->first = !user->loaded;
-    if (v->dovecot != NULL && user->loaded && user->failures == 0 && !user->holding &&
-        !v->subscriptions_wanted) {
-        visit_quick_start(v);
-    } else if (user->loaded) {
+    if (user->loaded) {
         visit_advance(v);
     } else {
         visit_ask(v, ASK_CURSORS);

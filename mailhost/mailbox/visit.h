@@ -3,7 +3,7 @@
  *
  *   CURSORS   The visit asks the cluster where this store's mailboxes stand. It skips this step
  *             when the roster knows.
- *   QUICK     Only where mail is copied, and new mail is expected: a cheaper way to report it
+ *   QUICK     Only where mail is copied: a cheaper way to report changes of messages
  *             (visit_quick.c).
  *   LISTING   doveadm mailbox status -u USER prints names, GUIDs and where Dovecot stands. A
  *             second listing looks for mailboxes that the cluster has and the first one lacks,
@@ -72,8 +72,9 @@ struct visit_world { /* what all visits share; borrowed */
     struct namespace_settings configured; /* by the last sweep */
     uint32_t looks;                       /* sweeps and looks begun: the number of the newest */
     uint64_t hinted_ms;                   /* of the first hint from Dovecot; 0: none came */
-    bool nobody_listed;                   /* the last list of users was empty */
-    char separator;                       /* of this server; learnt from the first session */
+    bool quick;         /* Dovecot has the settings for kept connections, since mail is copied */
+    bool nobody_listed; /* the last list of users was empty */
+    char separator;     /* of this server; learnt from the first session */
     /* The namespaces of the last session. They count for a user whose own last session had the
      * same. */
     struct namespaces namespaces;
@@ -109,6 +110,7 @@ struct visit_box { /* one row of the listing */
     uint32_t had, had_uidnext; /* as the last report has it */
     char *name;                /* the server's separator */
     bool visited;
+    bool anchors; /* a quick visit reports its anchor even if nothing has changed */
 };
 
 struct visit {
@@ -127,10 +129,14 @@ struct visit {
     bool reported;       /* something that the cluster did not have */
     bool delivered;      /* a hint has announced mail */
     bool only_anchors;   /* its report tells no change (visit_quick.c) */
+    bool resumes;        /* the record has the user as feed_user.resumes says, and at both sites */
+    bool anchored;       /* it resumes, and the record has taken the anchors of all mailboxes */
+    bool one_sided;      /* it has a mailbox of the user that the stores differ in */
     bool homeless;       /* the record has mail of the user, and no home */
     bool gained, shrunk; /* messages or mailboxes have come, or gone, since the last report */
     struct uuid query_after;
     struct dsync *dovecot; /* for QUICK; borrowed. NULL: the step is left out */
+    uint32_t survivors;    /* QUICK: the old messages that the mailbox box_at still has */
     uint64_t digest; /* if QUICK was enough: of what it saw (mailhost/dovecot/dsync_state.h) */
     /* the child */
     struct child child;

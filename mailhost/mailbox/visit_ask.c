@@ -123,6 +123,9 @@ static enum status take_mailbox(struct visit *v, const Mq__Mailbox *b, const Mq_
         strcmp(home->store, here->store) == 0) {
         m->cursor.resync = true;
     }
+    const Mq__StoreCursor *there = user_record_store(b, v->world->config->copy_store);
+    v->one_sided |=
+        here != NULL && (there == NULL || here->sole_messages > 0 || there->diverged > 0);
     v->query_after = guid;
     return OK;
 }

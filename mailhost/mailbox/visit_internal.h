@@ -18,6 +18,8 @@ void visit_ask(struct visit *v, int kind);
 void visit_closed(struct visit *v);
 void visit_add_box(struct visit *v, const struct listing_row *row);
 void visit_quick_start(struct visit *v);
+/* The next mailbox of a quick visit, or its end. */
+void visit_quick_next(struct visit *v);
 /* v->box, for the mailbox box_at as v->pull has read it. */
 void visit_fill_box(struct visit *v, bool subscribed);
 /* Submits the page of v->pull. */

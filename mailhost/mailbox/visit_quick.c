@@ -1,12 +1,15 @@
-/* The quick form of a visit, for the most common change: new messages in one mailbox. Two commands
- * on Dovecot's socket replace two programs, and cost a tenth of them.
+/* The quick form of a visit, for the common changes: messages have come or gone, or have other
+ * flags. Commands on a kept connection to Dovecot replace two programs, and cost a tenth of them.
  *
- * It reports only if the numbers prove that nothing was deleted or renamed. In every other case,
- * and after any failure, the visit goes on with its listing.
+ *   DSYNC_LIST -> for each mailbox that differs: DSYNC_UIDS if it has lost messages, DSYNC_CHANGES,
+ *   and the report
  *
- * The report has the anchor (imap_pull.h). A mailbox that went back to a snapshot may have its old
- * numbers again after a delivery. So a delivery that has changed no number reports the anchor of
- * the INBOX. */
+ * It reports only if the user has the same mailboxes under the same names, and all numbers add up.
+ * In every other case, and after any failure, the visit goes on with its listing.
+ *
+ * Each report has the anchor (imap_pull.h). A mailbox that went back to a snapshot may have its old
+ * numbers again. So a delivery that has changed no number reports the anchor of the INBOX. A visit
+ * that spares the user a run after a restart reports all anchors. */
 #include "mailhost/mailbox/visit_internal.h"
 
 #include <stdlib.h>
@@ -15,7 +18,8 @@
 #include "mailhost/dovecot/dsync_state.h"
 #include "mailhost/helper/doveadm_server.h"
 
-#define COLUMNS 6 /* of both answers (enum dsync_task) */
+#define LIST_US 3000u /* that Dovecot needs for DSYNC_LIST; a guess for budget.h */
+#define COLUMNS 6     /* of both answers (enum dsync_task) */
 
 struct row {
     const char *values[COLUMNS];
@@ -35,6 +39,11 @@ static uint64_t number(const struct row *r, int column)
     return strtoull(r->values[column], NULL, 10);
 }
 
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 /* ---- the mailboxes ---- */
 
 static void read_boxes(struct visit *v, struct buffer *answer)
@@ -45,13 +54,20 @@ static void read_boxes(struct visit *v, struct buffer *answer)
                                   .uidvalidity = (uint32_t)number(&r, 3),
                                   .highestmodseq = number(&r, 4)};
         snprintf(row.name, sizeof(row.name), "%s", r.values[0]);
+        v->resumes &= strstr(row.name, WORK_FOLDER) == NULL; /* a run removes what a crash left */
         if (uuid_parse(r.values[5], &row.guid) && visit_maybe_own(v->world, v->user, row.name)) {
             visit_add_box(v, &row);
         }
     }
 }
 
-static bool has_only_grown(struct visit *v, const struct visit_box *b)
+static bool has_lost(const struct visit_box *b)
+{
+    return b->messages < b->had + (b->uidnext - b->had_uidnext);
+}
+
+/* Do the changes since the last report tell all? */
+static bool goes_on_from_cursor(struct visit *v, const struct visit_box *b)
 {
     const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
     visit_report_name(v, b->name, v->box_name);
@@ -60,44 +76,113 @@ static bool has_only_grown(struct visit *v, const struct visit_box *b)
            imap_pull_plan(&m->cursor, b->uidvalidity, b->uidnext, b->highestmodseq).from_modseq !=
                0 &&
            b->uidnext - b->had_uidnext <= PULL_PAGE_MESSAGES_MAX &&
-           b->messages == b->had + (b->uidnext - b->had_uidnext);
+           (!has_lost(b) ||
+            (b->highestmodseq > m->cursor.modseq && v->user->copy.repair.kind == REPAIR_NONE));
 }
 
 static bool take_boxes(struct visit *v, struct buffer *answer)
 {
     uint32_t known = 0, differ = 0;
-    bool inbox_due = false;
+    struct visit_box *inbox = NULL;
     read_boxes(v, answer);
     for (uint32_t i = 0; i < v->user->mailboxes_n; i++) {
         known += v->user->mailboxes[i].present;
     }
     for (uint32_t i = 0; i < v->boxes_n; i++) {
-        const struct visit_box *b = &v->boxes[i];
+        struct visit_box *b = &v->boxes[i];
         v->digest += dsync_state_part(&b->guid, b->uidnext, b->highestmodseq);
-        if (visit_box_differs(v, b)) {
-            v->box_at = i;
-            differ++;
-        } else if (differ == 0 && v->delivered && b->had > 0 && strcmp(b->name, "INBOX") == 0) {
-            v->box_at = i;
-            inbox_due = true;
+        b->anchors = v->resumes && b->had > 0;
+        inbox = strcmp(b->name, "INBOX") == 0 ? b : inbox;
+        differ += visit_box_differs(v, b);
+        if ((b->anchors || visit_box_differs(v, b)) && !goes_on_from_cursor(v, b)) {
+            return false;
         }
     }
-    if (v->listing_status != OK || known != v->boxes_n || differ > 1) {
+    if (v->listing_status != OK || known != v->boxes_n || inbox == NULL) {
         return false;
     }
-    if (differ == 0 && !inbox_due) {
-        visit_reported(v);
-        return true;
+    inbox->anchors |= differ == 0 && v->delivered && inbox->had > 0;
+    v->judged_whole = true;
+    if (visit_judge_losses(v)) {
+        visit_quick_next(v);
     }
+    return true;
+}
+
+static bool ask_changes(struct visit *v)
+{
     const struct visit_box *b = &v->boxes[v->box_at];
-    if (!has_only_grown(v, b)) {
-        return false;
-    }
-    v->only_anchors = differ == 0;
     struct dsync_mailbox since = {.guid = b->guid,
-                                  .messages = b->had,
+                                  .messages = v->survivors,
                                   .modseq = feed_user_find(v->user, &b->guid)->cursor.modseq + 1};
     return dsync_start(v->dovecot, DSYNC_CHANGES, v->user->name, &since, NULL) == OK;
+}
+
+static bool read_box(struct visit *v, struct visit_box *b)
+{
+    b->visited = true;
+    v->box_at = (uint32_t)(b - v->boxes);
+    v->only_anchors = !visit_box_differs(v, b);
+    v->survivors = b->had;
+    imap_pull_deinit(&v->pull);
+    if (imap_pull_init(&v->pull) != OK) {
+        return false;
+    }
+    return v->only_anchors || !has_lost(b)
+               ? ask_changes(v)
+               : dsync_start(v->dovecot, DSYNC_UIDS, v->user->name,
+                             &(struct dsync_mailbox){.guid = b->guid}, NULL) == OK;
+}
+
+/* The mailboxes that have lost messages come last. So the record learns of a moved message before
+ * it counts the loss (storage/apply_deleted.c). */
+void visit_quick_next(struct visit *v)
+{
+    for (uint32_t i = 0; i < 2 * v->boxes_n; i++) {
+        struct visit_box *b = &v->boxes[i % v->boxes_n];
+        if (!b->visited && (i >= v->boxes_n || b->messages >= b->had) &&
+            (b->anchors || visit_box_differs(v, b))) {
+            if (!read_box(v, b)) {
+                visit_advance(v);
+            }
+            return;
+        }
+    }
+    v->anchored = v->resumes;
+    visit_reported(v);
+}
+
+/* ---- the messages that are gone ---- */
+
+/* doveadm cannot tell what has vanished since a MODSEQ. So the report names each UID that the
+ * mailbox lacks, as Dovecot's own VANISHED may (RFC 7162, 3.2.5). That includes UIDs above the last
+ * report's UIDNEXT: a session also reports messages that come while it reads. */
+static bool take_uids(struct visit *v, struct buffer *answer)
+{
+    const struct visit_box *b = &v->boxes[v->box_at];
+    struct imap_pull *p = &v->pull;
+    uint64_t listed = 0, next = 1;
+    p->ranges = calloc(answer->size / 2 + 2, sizeof(*p->ranges));
+    if (p->ranges == NULL || buffer_append(answer, "", 1) != OK) {
+        return false;
+    }
+    v->survivors = 0;
+    for (char *at = (char *)answer->data; next < b->uidnext; at += *at == ',') {
+        uint64_t first = *at != '\0' ? strtoull(at, &at, 10) : b->uidnext;
+        uint64_t end = (*at == ':' ? strtoull(at + 1, &at, 10) : first) + 1;
+        if (first < next || end <= first) {
+            return false;
+        }
+        if (first > next) {
+            p->ranges[p->page.vanished_n++] =
+                (struct pull_range){(uint32_t)next, (uint32_t)least(first, b->uidnext) - 1};
+        }
+        listed += least(end, b->uidnext) - least(first, b->uidnext);
+        v->survivors += (uint32_t)(least(end, b->had_uidnext) - least(first, b->had_uidnext));
+        next = end;
+    }
+    p->page.vanished = p->ranges;
+    return listed == b->messages && v->survivors <= b->had && ask_changes(v);
 }
 
 /* ---- the messages ---- */
@@ -126,12 +211,12 @@ static bool take_messages(struct visit *v, struct buffer *answer)
     const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
     struct imap_pull *p = &v->pull;
     uint32_t came = 0;
-    enum status s = imap_pull_init(p);
+    enum status s = OK;
     for (struct row r = {.at = 0}; s == OK && next_row(answer, &r) && number(&r, 0) < b->uidnext;) {
         came += number(&r, 0) >= b->had_uidnext;
         s = add_message(p, &r);
     }
-    if (s != OK || m == NULL || came != b->messages - b->had) {
+    if (s != OK || m == NULL || came != b->messages - v->survivors) {
         return false;
     }
     p->uidvalidity = b->uidvalidity;
@@ -153,7 +238,9 @@ static void on_answer(struct dsync *d)
 {
     struct visit *v = d->arg;
     bool goes_on = v->step == VISIT_QUICK && d->end == DSYNC_OK &&
-                   (d->task == DSYNC_LIST ? take_boxes : take_messages)(v, &d->state);
+                   (d->task == DSYNC_LIST   ? take_boxes(v, &d->state)
+                    : d->task == DSYNC_UIDS ? take_uids(v, &d->state)
+                                            : take_messages(v, &d->state));
     if (!goes_on) {
         visit_advance(v);
     }
@@ -162,6 +249,7 @@ static void on_answer(struct dsync *d)
 void visit_quick_start(struct visit *v)
 {
     v->step = VISIT_QUICK;
+    v->cpu_us += LIST_US;
     v->dovecot->ended = on_answer;
     v->dovecot->arg = v;
     if (dsync_start(v->dovecot, DSYNC_LIST, v->user->name, NULL, NULL) != OK) {

@@ -235,7 +235,7 @@ void visit_slice_applied(struct visit *v, const struct report_place *place)
         return;
     }
     if (v->step == VISIT_QUICK) {
-        visit_reported(v);
+        visit_quick_next(v);
         return;
     }
     child_resume(&v->child);

@@ -96,6 +96,28 @@ static void sweeps(const struct judged *j, const Mq__FeedStatus *s)
     text_format(at->next, sizeof(at->next), "look at its log, which names a user that hangs");
 }
 
+/* A change without a hint waits for the next sweep, and a fire in that time loses it. */
+static void window(const struct judged *j, const Mq__FeedStatus *s)
+{
+    char span[SPAN_TEXT_SIZE], host[TEXT_NAME_SIZE];
+    bool slow = s->sweep_took_ms > s->sweep_interval_ms;
+    uint64_t window_ms = slow ? s->sweep_took_ms : s->sweep_interval_ms;
+    if (s->copy_to[0] == '\0' || window_ms <= FEED_WINDOW_MS_MAX) {
+        return;
+    }
+    struct finding *at = add(j, FINDING_FEED_WINDOW, SEVERITY_YELLOW, AGE_UNKNOWN);
+    text_format(at->text, sizeof(at->text),
+                "the feed on %s looks at all mailboxes only every %s, so a change without a hint "
+                "may wait that long for its copy",
+                text_name(s->host, host), span_format(window_ms, span));
+    text_format(at->next, sizeof(at->next),
+                slow
+                    ? "one look takes that long. Check the mail disk and the user database of %s"
+                    : "in mailfeed.conf on %s, keep [dovecot] sweep_interval below a minute. If it "
+                      "is, double sweep_cpu. Then restart the feed",
+                text_word(s->host, "that host"));
+}
+
 static bool alike(const Mq__FeedProblem *a, const Mq__FeedProblem *b)
 {
     return a->kind == b->kind && a->cause == b->cause;
@@ -220,6 +242,7 @@ void feeds_judge(Mq__StatusView *v, const struct mail_sums *sums, struct finding
             silence(&j, feed->status, feed->age_ms);
         } else {
             sweeps(&j, feed->status);
+            window(&j, feed->status);
             problems(&j, feed->status);
         }
     }

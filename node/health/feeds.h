@@ -7,7 +7,8 @@
 #include "node/health/finding.h"
 #include "proto/mail_sums.h"
 
-#define FEED_SWEEPS_LATE       6u /* intervals without a complete sweep */
+#define FEED_SWEEPS_LATE       6u     /* intervals without a complete sweep */
+#define FEED_WINDOW_MS_MAX     60000u /* between two sweeps of a store whose mail is copied */
 #define FEED_SWEEP_LATE_MS_MIN 120000u
 
 /* Adds the findings, and sets `silent` and `severity` of each feed in the view. */

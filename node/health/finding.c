@@ -49,6 +49,7 @@ const char *finding_name(enum finding_kind kind)
         "UNSEALED",
         "FEED_SILENT",
         "FEED_SWEEP_LATE",
+        "FEED_WINDOW",
         "",
         "FEED_PROBLEMS",
         "MAIL_ONCE",

@@ -59,6 +59,7 @@ enum finding_kind {
     FINDING_UNSEALED,    /* a witness can read mail shards: data nodes lack the key of the log */
     FINDING_FEED_SILENT, /* this kind and the later ones are not about the cluster itself */
     FINDING_FEED_SWEEP_LATE,
+    FINDING_FEED_WINDOW,
     FINDING_FEED_PROBLEM,  /* a feed reports it; the id comes from proto/words.h */
     FINDING_FEED_PROBLEMS, /* a feed has more problems than are named */
     FINDING_MAIL_ONCE,

@@ -124,6 +124,7 @@ static bool audited(const Mq__Command *c)
         case MQ__COMMAND__BODY_DICT:
         case MQ__COMMAND__BODY_MAILBOX_ATTRIBUTES:
         case MQ__COMMAND__BODY_HOME_SET:
+        case MQ__COMMAND__BODY_HOME_MOVE:
         case MQ__COMMAND__BODY_HOME_CONFIRM:
             return true;
         case MQ__COMMAND__BODY_READ_BACK:

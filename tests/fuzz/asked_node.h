@@ -54,6 +54,11 @@ const struct tls_identity *caller_identity(const struct caller *c)
     return NULL;
 }
 
+void caller_burst(struct caller *c, struct burst_call *calls, size_t n, uint64_t deadline_at_ms)
+{
+    (void)c, (void)calls, (void)n, (void)deadline_at_ms; /* so each call is made alone */
+}
+
 unsigned caller_nodes_n(const struct caller *c)
 {
     (void)c;

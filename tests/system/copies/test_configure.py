@@ -75,10 +75,10 @@ def test_deleted_mail_is_kept_until_the_file_is_removed(beijing, dovecot):
 
 
 @pytest.mark.parametrize("newest", [False, True])
-def test_each_change_sends_a_hint_with_nothing_but_the_user(beijing, ledger, hints, newest):
+def test_each_change_sends_a_hint_with_nothing_but_user_and_command(beijing, ledger, hints, newest):
     def hints_of(step):
         """Repeats the step, because Dovecot drops a hint that takes long."""
-        eventually(lambda: (step(), {"user": user} in hints)[1])
+        eventually(lambda: (step(), user in [fields["user"] for fields in hints])[1])
 
     def fetches(client, item):
         with client.imap(beijing) as imap:
@@ -95,7 +95,9 @@ def test_each_change_sends_a_hint_with_nothing_but_the_user(beijing, ledger, hin
     fetches(ledger.client("peeks"), "(RFC822.SIZE RFC822.HEADER BODY BODY.PEEK[])")
     for user, step in steps.items():
         hints_of(lambda: step(ledger.client(user)))
-    assert {tuple(fields.items()) for fields in hints} == {(("user", user),) for user in steps}
+    assert {fields.pop("user") for fields in hints} == set(steps)
+    assert {fields.pop("cmd_name", "") for fields in hints} == {"", "APPEND", "UID FETCH"}
+    assert not any(hints)
 
 
 def test_a_dovecot_that_does_not_read_the_file_gets_the_line_to_add(beijing, dovecot):

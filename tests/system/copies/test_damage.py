@@ -206,15 +206,16 @@ def test_a_restore_keeps_the_sound_text_of_the_home(sites, beijing, shanghai, cl
     beijing.feed.start()
     eventually(cluster.severity, equals="red")
     cluster.change(f"repair {ANNA}", confirm=ANNA)
-    eventually(lambda: beijing.dovecot.number(ANNA, "messages"), equals=106)
+    eventually(lambda: repairs.has_ended(cluster, ANNA))
     assert ledger.lost(beijing) == []
 
-    # dsync takes one text for both messages, because they have one GUID. So the bad one must go.
-    eventually(lambda: "it is not known which one is right" in damage(cluster))
-    eventually(lambda: repairs.has_ended(cluster, ANNA))
-    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 2")
-    eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=105)
-    follow_advice(cluster, ANNA, "beijing")
+    # The repair removes the bad text if the home reads it in time. Otherwise both texts stay, and
+    # dsync takes one for both messages, because they have one GUID. Then the bad one must go.
+    if beijing.dovecot.number(ANNA, "messages") == 106:
+        eventually(lambda: "it is not known which one is right" in damage(cluster))
+        beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 2")
+        eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=105)
+        follow_advice(cluster, ANNA, "beijing")
     assert_all_is_well(sites, ledger, ANNA)
 
 

@@ -107,7 +107,9 @@ def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shangha
 
     # The feed reports and copies all that the thief does.
     for user, attack in attack_on.items():
+        beijing.feed.freeze()  # the plan would differ if the feed saw the two halves of an attack
         attack(home, user)
+        beijing.feed.thaw()
     home.adm(f"expunge -u {LI} mailbox INBOX all")
     shutil.rmtree(home.home(WIPED).rename(home.dir / "wiped"))
     home.deliver(WIPED)

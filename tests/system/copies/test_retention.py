@@ -156,11 +156,13 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
     assert ledger.doubled(beijing) == ledger.lost(shanghai) == []
 
 
-@pytest.mark.seconds(25)
+@pytest.mark.parametrize("gate_forgets", [False, True])
+@pytest.mark.seconds(40)
 def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beijing, shanghai,
-                                                                     cluster, ledger):
+                                                                     cluster, ledger, gate_forgets):
     anna = ledger.client(ANNA)
-    sites.start(ANNA, nodes=THREE_NODES, feed={"dovecot.sweep_interval": "1s"})
+    sites.start(ANNA, nodes=THREE_NODES,
+                feed={"dovecot.sweep_interval": "1s", "feed.lease_ttl": "2s"})
     anna.gets_mail_by_lmtp(at=beijing)
     sites.wait_until_equal(ANNA)
     eventually(cluster.says_all_mail_is_twice)
@@ -173,6 +175,12 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
     eventually(lambda: ledger.lost(shanghai), equals=[])
     anna.deletes(letters, at=beijing)
     assert len(ledger.undeleted(shanghai)) == 2
+    if gate_forgets:  # after the run that has named these deletions
+        anna.gets_mail_by_lmtp(at=beijing)
+        eventually(lambda: ledger.lost(shanghai), equals=[])
+        time.sleep(3)  # a run that is cut off would lose its state
+        shanghai.feed.crash()
+        shanghai.feed.start()
     for node in cluster.nodes.values():
         node.thaw()
     sites.wait_until_equal(ANNA)

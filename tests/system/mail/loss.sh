@@ -137,7 +137,7 @@ start_feed shanghai sh1 sh2
 # ---- what the feeds say of themselves ------------------------------------------------------------
 
 # The exit code of clusterctl speaks of the whole cluster: the text is what is looked at here.
-ctl_json() { cluster_ctl -o json "$@" 2>&1 || true; }
+ctl_json() { cluster_ctl -o json "$@" || true; }
 feeds_are() { ctl_json ${2:+--node "$2"} feed list | jq -e "[.data.feeds[] | $1] | all and length == 2"; }
 stranger_named() { { cluster_ctl feed show mx-beijing || true; } | tr -s ' \n' ' ' | grep 'MQ-FEED-UNASSIGNED .*stranger'; }
 # It has no INBOX, which is another problem.

@@ -105,10 +105,11 @@ client() {
     [[ -z $certificate ]] || own=(-cert "$C/$certificate.crt" -key "$C/$certificate.key")
     timeout "$patience" openssl s_client -connect "$address" -CAfile "$CLUSTER_CA" -no_ign_eof "${own[@]}" "$@" < <(exec sleep 7)
 }
-# s_client asks for new keys at each line "K". Lines that wait in the pipe count as one.
+# s_client asks for new keys each time that a read of its input begins with "K". The input has no
+# pauses, because the node waits only 5 s for a hello, and then logs another reason.
 changes_keys() {
-    timeout "$patience" openssl s_client -connect "$address" -CAfile "$CLUSTER_CA" -cert "$C/good.crt" -key "$C/good.key" "$@" \
-        < <(for _ in {1..350}; do echo K || exit; sleep 0.02; done; exec sleep 7)
+    timeout $((patience * MQ_PATIENCE)) openssl s_client -connect "$address" -CAfile "$CLUSTER_CA" \
+        -cert "$C/good.crt" -key "$C/good.key" "$@" < <(exec tr '\0' K </dev/zero)
 }
 refusals() { sed -n 's/.*event=connection.refused .*refused_total=\([0-9]*\).*/\1/p' "$log" | tail -n 1; }
 

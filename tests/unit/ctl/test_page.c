@@ -23,6 +23,7 @@ static unsigned pages_n, asked;
 static uint64_t positions[4]; /* the number behind which each page was asked for */
 static Mq__Query__BodyCase paged;
 static char *said;
+static uint64_t now_ms = 1, page_ms; /* each page takes so long */
 
 /* ---- the cluster: what the caller gives instead of a node's answers ---- */
 
@@ -155,6 +156,7 @@ static void answer_query(const Mq__Query *q, struct call_answer *a)
         positions[asked] = position_of(q);
         put_page();
         asked++;
+        now_ms += page_ms;
     } else if (q->body_case == MQ__QUERY__BODY_LAYOUT) {
         node.node = shard.shard = 1;
         node.name = shard.name = (char *)"one";
@@ -174,7 +176,8 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
                         unsigned flags, uint64_t deadline_at_ms, struct call_answer *a,
                         struct error *e)
 {
-    (void)c, (void)flags, (void)deadline_at_ms, (void)e;
+    (void)c, (void)flags, (void)e;
+    CHECK(now_ms + page_ms < deadline_at_ms);
     if (header->op == MQ__OP__OP_ADMIN) {
         Mq__AdminResult none = MQ__ADMIN_RESULT__INIT;
         take(a, &none.base);
@@ -208,6 +211,11 @@ const struct tls_identity *caller_identity(const struct caller *c)
     return NULL;
 }
 
+void caller_burst(struct caller *c, struct burst_call *calls, size_t n, uint64_t deadline_at_ms)
+{
+    (void)c, (void)calls, (void)n, (void)deadline_at_ms; /* so each call is made alone */
+}
+
 unsigned caller_nodes_n(const struct caller *c)
 {
     (void)c;
@@ -228,7 +236,7 @@ void caller_turn_to(struct caller *c, unsigned node)
 
 uint64_t caller_now_ms(void)
 {
-    return 1;
+    return now_ms;
 }
 
 enum status caller_dial(struct caller *c, const char *node, const char *address, uint64_t until_ms,
@@ -332,12 +340,24 @@ static void an_answer_that_has_more_without_saying_where_is_no_end(void)
     }
 }
 
-static void a_part_of_a_user_does_not_pass_for_the_home(void)
+static void an_answer_without_the_user_does_not_pass_for_a_user_without_mail(void)
 {
     static const struct paged_command show = {.words = {"home", "show", "li"},
                                               .body = MQ__QUERY__BODY_MAILBOXES};
-    static const struct page cut[] = {{{7001}, true, 0}, {{0}, true, 0}};
-    CHECK_EQ(run_pages(&show, NULL, 2, cut), EXIT_BUG);
+    static const struct page empty[] = {{{0}, false, 0}};
+    CHECK_EQ(run_pages(&show, NULL, 1, empty), EXIT_BUG);
+}
+
+static void the_time_limit_counts_from_the_last_page_and_progress_is_shown(void)
+{
+    static const struct page three[] = {
+        {{7001}, true, 7001}, {{7002}, true, 7002}, {{7003}, false, 0}};
+    page_ms = 400000; /* the limit is 600 s */
+    CHECK_EQ(run_pages(&commands_paged[0], NULL, 3, three), EXIT_HEALTHY);
+    page_ms = 0;
+    CHECK(strstr(said, "still working") != NULL);
+    CHECK_EQ(run_pages(&commands_paged[0], NULL, 3, three), EXIT_HEALTHY);
+    CHECK(strstr(said, "still working") == NULL);
 }
 
 /* A page of a loss report may be empty, and says where the next one begins all the same. */
@@ -374,7 +394,8 @@ CHECK_MAIN
 {
     RUN(pages_make_up_the_whole);
     RUN(an_answer_that_has_more_without_saying_where_is_no_end);
-    RUN(a_part_of_a_user_does_not_pass_for_the_home);
+    RUN(an_answer_without_the_user_does_not_pass_for_a_user_without_mail);
+    RUN(the_time_limit_counts_from_the_last_page_and_progress_is_shown);
     RUN(an_empty_page_that_says_where_goes_on);
     RUN(a_limit_ends_the_reading_wherever_the_next_page_would_be);
     free(said);

@@ -66,6 +66,12 @@ enum status ctl_admin(struct ctl *c, uint32_t shard_number, Mq__Admin *admin, un
     return STATUS_INTERNAL;
 }
 
+enum status ctl_query_more(struct ctl *c, const char *user, uint32_t from, Mq__Query *query,
+                           Mq__QueryResult **out_result)
+{
+    return ctl_query(c, user, from, query, out_result);
+}
+
 enum status ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
 {
     (void)c, (void)s, (void)format;

@@ -29,8 +29,24 @@ static void an_event_of_dovecot_names_its_user(void)
 {
     CHECK_OK(take(event));
     CHECK_STR_EQ(hint.user, "anna@x.org");
-    CHECK(!hint.delivery);
+    CHECK_EQ(hint.kind, HINT_EVENT);
     CHECK_EQ(used, sizeof(event) - 1);
+}
+
+static void the_command_says_what_may_have_changed(void)
+{
+    static const struct {
+        const char *command;
+        enum user_hint kind;
+    } rows[] = {{"UID STORE", HINT_FLAGS}, {"fetch", HINT_FLAGS},     {"UID MOVE", HINT_MESSAGES},
+                {"RENAME", HINT_EVENT},    {"SUBSCRIBE", HINT_EVENT}, {"UID ", HINT_EVENT}};
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        char line[100];
+        snprintf(line, sizeof(line), "{\"fields\":{\"user\":\"anna\",\"cmd_name\":\"%s\"}}\n",
+                 rows[i].command);
+        CHECK_OK(take(line));
+        CHECK_EQ(hint.kind, rows[i].kind);
+    }
 }
 
 static void a_request_in_pieces_is_one_when_it_is_whole(void)
@@ -152,6 +168,7 @@ static void a_unix_socket_is_for_its_owner_and_group(void)
 CHECK_MAIN
 {
     RUN(an_event_of_dovecot_names_its_user);
+    RUN(the_command_says_what_may_have_changed);
     RUN(a_request_in_pieces_is_one_when_it_is_whole);
     RUN(requests_behind_another_are_taken_one_by_one);
     RUN(other_notifiers_have_the_user_on_top);

@@ -67,7 +67,7 @@ static uint64_t until_check(struct copy_user *u)
 static void forget_all(void)
 {
     for (unsigned i = 0; i < USERS; i++) {
-        schedule_forget(&s, &users[i]);
+        schedule_forget(&users[i]);
     }
 }
 
@@ -75,7 +75,6 @@ static void forget_all(void)
 static void begin(void)
 {
     forget_all();
-    CHECK_EQ(s.states_bytes, 0);
     memset(users, 0, sizeof(users));
     schedule_init(&s);
     now_ms = 100000;
@@ -121,6 +120,32 @@ static void a_user_whom_the_copy_lacks_is_a_problem_only_if_the_home_has_it(void
         CHECK_EQ(step.look, !looked);
         pass(SCHEDULE_PATIENCE_MAX_MS);
     }
+}
+
+static void long_runs_take_a_quarter_of_the_lanes(void)
+{
+    struct run r;
+    begin();
+    for (unsigned i = 2; i < USERS; i++) {
+        mark(&users[i], COPY_UNKNOWN);
+        CHECK_EQ(schedule_has_run(&s, 15), i < 5);
+        CHECK(schedule_next_run(&s, 16, now_ms, &r) == &users[i]);
+    }
+    mark(anna, COPY_CHANGED);
+    CHECK(schedule_next_run(&s, 15, now_ms, &r) == anna && !r.is_long);
+}
+
+static void a_user_counts_as_copied_only_while_no_change_waits(void)
+{
+    struct copy_user *bo = &users[2];
+    begin();
+    CHECK(schedule_is_copied(anna) && !schedule_is_copied(bo));
+    schedule_resumed(&s, bo, now_ms);
+    CHECK(schedule_is_copied(bo) && next_run() == NULL && bo->check_ms != 0);
+    mark(anna, COPY_CHANGED);
+    CHECK(!schedule_is_copied(anna) && next_run() == anna && !schedule_is_copied(anna));
+    end_run(anna, MAIL_END_FAILED, true);
+    CHECK(!schedule_is_copied(anna));
 }
 
 static void flags_wait_and_new_mail_goes_first(void)
@@ -205,7 +230,7 @@ static void a_user_who_is_forgotten_during_a_run_gets_no_other(void)
     begin();
     mark(anna, COPY_CHANGED);
     CHECK(next_run() == anna);
-    schedule_forget(&s, anna);
+    schedule_forget(anna);
     end_run(anna, MAIL_END_FAILED, true);
     pass(SCHEDULE_PATIENCE_MAX_MS);
     CHECK(next_run() == NULL && s.runs == 0);
@@ -338,6 +363,8 @@ static void the_home_undeletes_its_own_kept_mail_before_it_asks_the_copy(void)
 CHECK_MAIN
 {
     RUN(changes_during_a_run_lead_to_one_more);
+    RUN(long_runs_take_a_quarter_of_the_lanes);
+    RUN(a_user_counts_as_copied_only_while_no_change_waits);
     RUN(a_user_whom_the_copy_lacks_is_a_problem_only_if_the_home_has_it);
     RUN(flags_wait_and_new_mail_goes_first);
     RUN(first_copies_have_one_lane_and_never_all);

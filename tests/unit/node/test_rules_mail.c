@@ -102,7 +102,7 @@ static void the_oldest_message_and_the_age_of_the_record_decide(void)
         {3, 60001, 0, 4000, 0, SEVERITY_YELLOW, SEVERITY_YELLOW, "3 messages (300B) exist at one"},
         {3, 50000, 10001, 4000, 0, SEVERITY_BLUE, SEVERITY_BLUE, "3 messages wait for their copy"},
         {0, 0, 0, 60000, 0, SEVERITY_OK, SEVERITY_OK, "all recorded mail"},
-        {0, 0, 0, 500000, 600000, SEVERITY_BLUE, SEVERITY_BLUE, /* a very large store */
+        {0, 0, 0, 500000, 600000, SEVERITY_BLUE, SEVERITY_YELLOW, /* a very large store */
          "all recorded mail exists at two sites or more. Mail of the last 8m20s may not be"},
         {0, 0, 0, 80001, 10000, SEVERITY_BLUE, SEVERITY_YELLOW, unknown},
     };
@@ -258,6 +258,18 @@ static void a_feed_is_named_when_it_is_silent_or_late_or_has_problems(void)
     }
 }
 
+static void sweeps_over_a_minute_apart_are_named_where_mail_is_copied(void)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        bool copies = i % 2, over = i / 2 % 2, slow = i / 4;
+        begin();
+        mx1->copy_to = copies ? MAIL_TEXT("shanghai") : MAIL_TEXT("");
+        *(slow ? &mx1->sweep_took_ms : &mx1->sweep_interval_ms) = FEED_WINDOW_MS_MAX + over;
+        judge_all();
+        CHECK_EQ(found(FINDING_FEED_WINDOW) != NULL, copies && over);
+    }
+}
+
 static void the_summary_speaks_of_mail_and_then_of_the_worst_finding(void)
 {
     static const struct {
@@ -309,6 +321,7 @@ CHECK_MAIN
     RUN(a_home_is_down_when_nothing_else_explains_a_long_silence);
     RUN(users_who_have_lost_their_inbox_are_red_and_come_first);
     RUN(a_feed_is_named_when_it_is_silent_or_late_or_has_problems);
+    RUN(sweeps_over_a_minute_apart_are_named_where_mail_is_copied);
     RUN(the_summary_speaks_of_mail_and_then_of_the_worst_finding);
     RUN(foreign_names_reach_neither_the_pager_nor_a_command);
 }

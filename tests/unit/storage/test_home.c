@@ -1,5 +1,7 @@
 /* The home of a user, and stores that have different messages under one UID. */
 #include "storage/apply.h"
+#include "base/sentence.h"
+#include "proto/home_move.h"
 #include "proto/states.h"
 #include "tests/unit/storage/stores_rig.h"
 
@@ -290,6 +292,101 @@ static void a_home_moves_when_the_feed_of_the_next_one_confirms(void)
     CHECK_STR_EQ(users_of(&r, "home"), "");
     CHECK_STR_EQ(users_of(&r, ""), "ada ");
     rig_check_digest(&r);
+    rig_close(&r);
+}
+
+/* Moves the store "home". seen: the users of the plan, a letter and a generation each. */
+static enum status move_store(struct rig *r, const char *to, const char *seen, const char *old_host)
+{
+    RIG_COMMAND(c, HOME_MOVE, home_move, Mq__HomeMove, MQ__HOME_MOVE__INIT);
+    c_home_move.store = (char *)(uintptr_t) "home";
+    c_home_move.to = (char *)(uintptr_t)to;
+    c_home_move.old_host = (char *)(uintptr_t)old_host;
+    for (; *seen != '\0'; seen += 2) {
+        c_home_move.seen = home_move_sum(c_home_move.seen, apply_text(*seen == 'a' ? "ada" : "bo"),
+                                         (uint64_t)(seen[1] - '0'));
+    }
+    return rig_run(r, &c);
+}
+
+/* ada and bo are at home in "home", and cy in "copy". */
+static void open_three_users(struct rig *r)
+{
+    open_two(r);
+    owner_at(r, "bo", "beijing");
+    CHECK_OK(lease_at(r, "bo", "home", "beijing"));
+    CHECK_OK(report_run(r, report_new(r, "bo", "home", 1, 0, 5)));
+    owner_at(r, "cy", "shanghai");
+    CHECK_OK(lease_at(r, "cy", "copy", "shanghai"));
+    CHECK_OK(report_run(r, report_new(r, "cy", "copy", 1, 0, 5)));
+}
+
+static void one_command_moves_the_users_of_a_store_that_the_plan_has_shown_or_nobody(void)
+{
+    struct rig r;
+    open_three_users(&r);
+    CHECK_EQ(move_store(&r, "copy", "a1", "off"), STATUS_PLAN_STALE);
+    CHECK_EQ(move_store(&r, "copy", "a1b2", "off"), STATUS_PLAN_STALE);
+    CHECK_EQ(move_store(&r, "copy", "a1b1", ""), STATUS_CONFLICT);
+    CHECK_EQ(move_store(&r, "nowhere", "a1b1", "off"), STATUS_NOT_FOUND);
+    CHECK_STR_EQ(users_of(&r, "copy"), "cy ");
+    CHECK_OK(move_store(&r, "copy", "a1b1", "off"));
+    CHECK_STR_EQ(users_of(&r, "copy"), "ada bo cy ");
+    CHECK_STR_EQ(home(&r), "home 1 > copy");
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_OK(move_store(&r, "copy", "a1b1", "off")); /* said twice */
+    CHECK_OK(move_store(&r, "home", "b1", ""));      /* taken back for those who still wait */
+    CHECK_STR_EQ(users_of(&r, "copy"), "ada cy ");
+    rig_check_digest(&r);
+    rig_close(&r);
+}
+
+static void users_who_are_moving_already_do_not_make_the_move_of_a_store_stale(void)
+{
+    struct rig r;
+    open_three_users(&r);
+    CHECK_OK(set_home(&r, "copy", 1, "off"));
+    CHECK_OK(move_store(&r, "copy", "b1", "off"));
+    CHECK_STR_EQ(home(&r), "home 1 > copy");
+    CHECK_STR_EQ(users_of(&r, "copy"), "ada bo cy ");
+    rig_close(&r);
+}
+
+/* "ada 2: home 2 copy 1; ": each user's messages, and how many of them each store has. */
+static const char *holdings(struct rig *r, const char *user, const char *store, bool repairs)
+{
+    static char text[200];
+    struct sentence line;
+    enum status s;
+    RIG_QUERY(q, HOLDINGS, holdings, Mq__QueryHoldings, MQ__QUERY_HOLDINGS__INIT);
+    q_holdings.user = (char *)(uintptr_t)user;
+    q_holdings.store = (char *)(uintptr_t)store;
+    q_holdings.repairs = repairs;
+    Mq__QueryResult *result = rig_query(r, &q, &s);
+    CHECK_OK(s);
+    sentence_init(&line, text, sizeof(text));
+    for (size_t i = 0; i < result->n_holdings; i++) {
+        const Mq__UserHoldings *u = result->holdings[i];
+        sentence_add(&line, "%s %u:", u->user, (unsigned)u->messages);
+        for (size_t k = 0; k < u->n_stores; k++) {
+            sentence_add(&line, " %s %u", u->stores[k]->store, (unsigned)u->stores[k]->messages);
+        }
+        sentence_add(&line, "; ");
+    }
+    mq__query_result__free_unpacked(result, NULL);
+    return text;
+}
+
+static void one_query_says_what_the_stores_have_of_many_users(void)
+{
+    struct rig r;
+    open_three_users(&r);
+    CHECK_STR_EQ(holdings(&r, "", "home", false), "ada 2: home 2 copy 1; bo 0: home 0; ");
+    CHECK_STR_EQ(holdings(&r, "cy", "", false), "cy 0: copy 0; ");
+    CHECK_STR_EQ(holdings(&r, "", "nowhere", false), "");
+    CHECK_STR_EQ(holdings(&r, "", "", true), "");
+    CHECK_OK(rejoin(&r, "home", 1));
+    CHECK_STR_EQ(holdings(&r, "", "", true), "ada 2: home 2 copy 1; ");
     rig_close(&r);
 }
 
@@ -819,6 +916,9 @@ CHECK_MAIN
     RUN(a_copy_that_still_has_a_deleted_mailbox_is_no_home);
     RUN(a_forgotten_home_ends_and_the_next_one_has_a_higher_generation);
     RUN(a_home_moves_when_the_feed_of_the_next_one_confirms);
+    RUN(one_command_moves_the_users_of_a_store_that_the_plan_has_shown_or_nobody);
+    RUN(users_who_are_moving_already_do_not_make_the_move_of_a_store_stale);
+    RUN(one_query_says_what_the_stores_have_of_many_users);
     RUN(after_a_move_the_old_home_removes_nothing);
     RUN(what_a_new_home_lacks_in_its_first_report_is_absent_and_not_deleted);
     RUN(a_home_that_comes_back_deletes_nothing_that_it_lost_as_a_copy);

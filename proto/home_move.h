@@ -1,0 +1,18 @@
+/* HomeMove names its users by a sum. clusterctl adds up the users of its plan, and apply adds up
+ * those that it would change. So the command moves no user whom the plan did not show. Pure. */
+#ifndef MQ_PROTO_HOME_MOVE_H
+#define MQ_PROTO_HOME_MOVE_H
+
+#include "base/buffer.h"
+#include "base/hash.h"
+
+/* Adds a user to a sum that began as 0. Users come in the order of their names. */
+static inline uint64_t home_move_sum(uint64_t sum, struct bytes user, uint64_t generation)
+{
+    uint8_t numbers[16];
+    put_be64(numbers, sum);
+    put_be64(numbers + 8, generation);
+    return hash_bytes(hash_bytes(HASH_START, numbers, sizeof(numbers)), user.data, user.size);
+}
+
+#endif
