@@ -346,7 +346,9 @@ static bool is_among(const struct names *n, unsigned slots, const char *store)
 static bool is_asked_for(const Mq__QueryMessages *c, const struct mailbox_row *m,
                          const struct names *n, uint32_t uid, const struct message_row *row)
 {
-    bool unreported = !row->held && uid >= m->lead_uid && (row->slots & (1u << m->lead_slot)) == 0;
+    bool unreported =
+        !row->held && (m->deleted_ms != 0 || /* then a copy leads */
+                       (uid >= m->lead_uid && (row->slots & (1u << m->lead_slot)) == 0));
     return (!row->expunged || c->expunged) &&
            (row->expunged ? (uint64_t)row->date / 1000 : row->added_s) >= c->changed_ms / 1000 &&
            is_among(n, row->expunged || unreported ? row->slots : 0, c->surplus) &&

@@ -301,6 +301,11 @@ static enum status on_change(struct deletion_filter *b, const struct dsync_item 
     if (expunge || skips) {
         return expunge ? on_expunge(b, item) : OK;
     }
+    if (type.data[0] == 's' && b->rules.offered != NULL && item->value[ITEM_GUID].size > 0) {
+        b->rules.offered(b->rules.arg,
+                         &(struct deletion){b->home_box.guid, dsync_guid128(item->value[ITEM_GUID]),
+                                            (uint32_t)uid});
+    }
     bool whole = lists_all && b->rules.follows;
     bool behind = type.data[0] == 'f' && dsync_number(item->value[ITEM_MODSEQ], &modseq) &&
                   modseq <= b->copy_box.modseq;

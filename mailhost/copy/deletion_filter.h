@@ -60,8 +60,9 @@ struct deletion_filter_rules { /* pointers are borrowed until deinit */
     struct uuid source, staged; /* MAIL_REFILL: the mailbox at home, and the work folder here */
     struct bytes unreadable;    /* struct deletion of each message that its sender cannot read */
     const char *prefix;         /* of the namespace with the INBOX at the copy */
-    const struct setting_list *namespaces;                 /* the others that may be copied */
-    void (*left_out)(void *arg, const struct deletion *d); /* may be NULL */
+    const struct setting_list *namespaces;                      /* the others that may be copied */
+    void (*left_out)(void *arg, const struct deletion *d);      /* may be NULL */
+    void (*offered)(void *arg, const struct deletion *message); /* by the home; may be NULL */
     void *arg;
 };
 

@@ -305,6 +305,11 @@ static void on_left_out(void *arg, const struct deletion *d)
     prune_seen_add(&((struct gate *)arg)->seen, d);
 }
 
+static void on_offered(void *arg, const struct deletion *message)
+{
+    prune_seen_add_offered(&((struct gate *)arg)->seen, message);
+}
+
 static void open_dovecot(struct gate_session *s, enum mail_way way)
 {
     const struct feed_config *c = s->gate->config;
@@ -330,6 +335,7 @@ static void open_dovecot(struct gate_session *s, enum mail_way way)
                                          .prefix = c->names.prefix,
                                          .namespaces = &s->namespaces,
                                          .left_out = on_left_out,
+                                         .offered = way == MAIL_TO_COPY ? on_offered : NULL,
                                          .arg = s->gate});
     enum status status = dsync_start(
         &s->relay.dsync, way == MAIL_REFILL ? DSYNC_REFILL : DSYNC_COPY, s->user, &m, NULL);

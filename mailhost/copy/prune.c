@@ -6,42 +6,53 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define SEEN_WAYS 8u /* slots in which one expunge may lie */
+#define SEEN_WAYS 8u /* slots in which one entry may lie */
 
 struct prune_mailbox {
     struct dsync_mailbox box;
     enum prune_work work;
 };
 
-/* ---- expunges that runs have named ---- */
+/* ---- what runs have named ---- */
 
-static struct deletion *seen_ways(const struct prune_seen *s, const struct deletion *d)
+static size_t first_way(const struct deletion *d)
 {
-    return &s->slots[XXH3_64bits(d, sizeof(*d)) % (PRUNE_SEEN_MAX / SEEN_WAYS) * SEEN_WAYS];
+    return XXH3_64bits(d, sizeof(*d)) % (PRUNE_SEEN_MAX / SEEN_WAYS) * SEEN_WAYS;
 }
 
-static bool was_seen(const struct prune_seen *s, const struct deletion *d)
+static bool was_seen(const struct deletion *slots, const struct deletion *d)
 {
     bool found = false;
-    for (unsigned i = 0; s->slots != NULL && i < SEEN_WAYS; i++) {
-        found = found || memcmp(&seen_ways(s, d)[i], d, sizeof(*d)) == 0;
+    for (size_t first = first_way(d), i = 0; slots != NULL && i < SEEN_WAYS; i++) {
+        found = found || memcmp(&slots[first + i], d, sizeof(*d)) == 0;
     }
     return found;
 }
 
-void prune_seen_add(struct prune_seen *s, const struct deletion *d)
+static void remember(struct deletion **slots, const struct deletion *d)
 {
-    s->slots = s->slots != NULL ? s->slots : calloc(PRUNE_SEEN_MAX, sizeof(*s->slots));
-    if (s->slots != NULL && !was_seen(s, d)) {
-        struct deletion *ways = seen_ways(s, d);
+    *slots = *slots != NULL ? *slots : calloc(PRUNE_SEEN_MAX, sizeof(**slots));
+    if (*slots != NULL && !was_seen(*slots, d)) {
+        struct deletion *ways = *slots + first_way(d);
         memmove(ways + 1, ways, (SEEN_WAYS - 1) * sizeof(*ways));
         ways[0] = *d;
     }
 }
 
+void prune_seen_add(struct prune_seen *s, const struct deletion *d)
+{
+    remember(&s->deleted, d);
+}
+
+void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message)
+{
+    remember(&s->offered, message);
+}
+
 void prune_seen_deinit(struct prune_seen *s)
 {
-    free(s->slots);
+    free(s->deleted);
+    free(s->offered);
 }
 
 /* ---- what may go ---- */
@@ -67,8 +78,8 @@ enum prune_work prune_judge(struct prune_plan *p, const struct prune_seen *seen,
     if (home == NULL && m->deleted_ms == 0) { /* UIDVALIDITY is a time in Dovecot */
         struct deletion d = {0};
         memcpy(&d.mailbox, m->guid.data, sizeof(d.mailbox));
-        return m->uidvalidity >= p->home_ms / 1000 && was_seen(seen, &d) ? PRUNE_UNREPORTED
-                                                                         : PRUNE_NOTHING;
+        return m->uidvalidity >= p->home_ms / 1000 && was_seen(seen->deleted, &d) ? PRUNE_UNREPORTED
+                                                                                  : PRUNE_NOTHING;
     }
     if (home == NULL) {
         return m->deleted_ms <= p->bounds.deleted_ms ? PRUNE_FOLDER : PRUNE_NOTHING;
@@ -83,7 +94,10 @@ bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
         return work >= PRUNE_FOLDER || (uint64_t)m->message->internal_date <= p->bounds.deleted_ms;
     }
     struct bytes guid = {m->message->guid.data, m->message->guid.len};
-    return was_seen(seen, &(struct deletion){*mailbox, dsync_guid128(guid), m->message->uid});
+    struct deletion d = {*mailbox, dsync_guid128(guid), m->message->uid};
+    return was_seen(seen->deleted, &d) ||
+           (work == PRUNE_FOLDER && was_seen(seen->offered, &d) &&
+            was_seen(seen->deleted, &(struct deletion){.mailbox = *mailbox}));
 }
 
 /* ---- the steps ---- */

@@ -13,7 +13,9 @@
  *
  * A message may be copied, and then be deleted before the home has reported it. The record takes it
  * for mail that only the copy has. It goes if a run has named it as expunged, by UID and GUID. The
- * same holds for a folder that is younger than the home. */
+ * same holds for a folder that is younger than the home. A deleted folder has no expunges. So its
+ * message goes if one run has offered the message, and another has named the folder as deleted.
+ * After a restart of the gate such a message stays, and counts as stranded. */
 #ifndef MQ_MAILHOST_COPY_PRUNE_H
 #define MQ_MAILHOST_COPY_PRUNE_H
 
@@ -23,7 +25,7 @@
 #include "mailhost/base/uid_set.h"
 
 #define PRUNE_MAILBOXES_MAX 1000u  /* at a time; the next request finds the others */
-#define PRUNE_SEEN_MAX      65536u /* expunges that runs have named; new ones replace old ones */
+#define PRUNE_SEEN_MAX      65536u /* in each list of prune_seen; new ones replace old ones */
 
 struct prune_bounds {    /* replicated times; zero: nothing is to be pruned */
     uint64_t deleted_ms; /* deletions that the record had by then go */
@@ -46,8 +48,9 @@ enum prune_work {
 };
 enum prune_step { PRUNE_IDLE, PRUNE_READS, PRUNE_LISTS, PRUNE_MOVES };
 
-struct prune_seen { /* zeroed at first */
-    struct deletion *slots;
+struct prune_seen {           /* zeroed at first */
+    struct deletion *deleted; /* messages and folders that runs have named as deleted */
+    struct deletion *offered; /* messages that the home had during a run */
 };
 
 struct prune {
@@ -82,6 +85,7 @@ void prune_moved(struct prune *p);
 
 /* Without memory it is forgotten. */
 void prune_seen_add(struct prune_seen *s, const struct deletion *d);
+void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message);
 void prune_seen_deinit(struct prune_seen *s);
 
 #endif

@@ -187,6 +187,31 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
     assert kept_at(shanghai) == 2
 
 
+@pytest.mark.seconds(40)
+def test_a_deleted_folder_leaves_the_copy_with_mail_that_was_never_reported(sites, beijing,
+                                                                            shanghai, cluster,
+                                                                            ledger):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, nodes=THREE_NODES, feed={"dovecot.sweep_interval": "1s"})
+    anna.moves(anna.appends(at=beijing), "Work", at=beijing)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+
+    for node in cluster.nodes.values():
+        node.freeze()
+    anna.gets_mail_by_lmtp(at=beijing)  # the visit that reports this one waits for the nodes
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    anna.appends(at=beijing, folder="Work")
+    anna.gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    with anna.imap(beijing) as imap:
+        assert imap.delete("Work")[0] == "OK"
+    for node in cluster.nodes.values():
+        node.thaw()
+    sites.wait_until_equal(ANNA)
+    assert kept_at(shanghai) == 2
+
+
 @pytest.fixture
 def small_disk(shanghai):
     """Shanghai's kept mail has a disk of 20 MB."""

@@ -110,6 +110,15 @@ static void an_unreported_message_goes_only_if_a_run_has_named_it(void)
     CHECK(!takes(&inbox, false, 7, "delivered at the copy", 0));
     CHECK(!takes(&inbox, false, 8, "abc", 0));
     CHECK(!takes(&work, false, 7, "abc", 0));
+
+    /* The home has deleted the whole folder. */
+    d.mailbox = work;
+    prune_seen_add_offered(&seen, &d);
+    CHECK(!takes(&work, true, 7, "abc", 0));
+    prune_seen_add(&seen, &(struct deletion){.mailbox = work});
+    CHECK(takes(&work, true, 7, "abc", 0));
+    CHECK(!takes(&work, false, 7, "abc", 0));
+    CHECK(!takes(&work, true, 8, "delivered at the copy", 0));
     prune_seen_deinit(&seen);
 }
 
