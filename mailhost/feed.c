@@ -63,7 +63,7 @@ void feed_enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms)
 static void sweep_dirty(struct sweep *s, struct feed_user *u)
 {
     struct feed *f = s->arg;
-    u->quick |= !u->loaded || (u->hint != HINT_NONE && u->hint < HINT_EVENT);
+    u->quick |= !u->loaded || (u->hint != HINT_NONE && u->hint <= HINT_EVENT);
     feed_enqueue(f, u, 0);
 }
 

@@ -72,7 +72,7 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     } else if (v->reported) {
         copier_reported(&f->copier, &u->copy, v->gained ? COPY_CHANGED : COPY_FLAGS, v->digest);
     }
-    if (v->reported && v->listings > 0) { /* a quick visit reports no change of folders */
+    if (v->reported && v->digest == 0) { /* folders may have changed */
         resume_withdraw(&f->resume, &f->config, &f->roster, u);
     }
     if (v->end == VISIT_OK || v->reported) { /* any other visit is repeated in its own time */

@@ -30,6 +30,8 @@ enum dsync_task {
     DSYNC_PROBE,   /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
     /* No runs. The text of DSYNC_OK has these values (doveadm_value): */
     DSYNC_LIST, /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */
+    DSYNC_OWN,  /* the name of each mailbox in the namespace of the INBOX */
+    DSYNC_SUBSCRIBED, /* each subscribed name */
     /* The messages in `guid` from `modseq` on, and the one with the sequence number `messages`: */
     DSYNC_CHANGES, /* UID, GUID, MODSEQ, flags, date, size */
     DSYNC_UIDS,    /* no run. The text of DSYNC_OK has the UIDs in `guid`, as IMAP writes them */

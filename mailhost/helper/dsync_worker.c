@@ -205,6 +205,14 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
     return true;
 }
 
+/* A single star stays within its namespace. */
+static bool list_own(struct doveadm_server *s, const char *prefix)
+{
+    char pattern[SETTING_ITEM_MAX + 1];
+    snprintf(pattern, sizeof(pattern), "%s*", prefix);
+    return doveadm_server_run(s, WORDS("mailbox list", "--", pattern));
+}
+
 static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *m)
 {
     char guid[UUID_TEXT_SIZE], modseq[24], anchor[24];
@@ -258,10 +266,8 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
            (o->task == DSYNC_STAMPS || strspn(text, uids ? "0123456789:," : base64) == text_n);
 }
 
-static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
+static void prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
-    struct doveadm_server *s = &w->dovecot;
-    s->user = o->user;
     if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL || o->task == DSYNC_RESTORE ||
         o->task == DSYNC_REFILL || (o->task >= DSYNC_LEND && o->task < DSYNC_FLAGS)) {
         (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
@@ -275,6 +281,13 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
     if (o->tidy == TIDY_ALL) {
         work_folder_remove(s, o, WORK_REFILL);
     }
+}
+
+static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
+{
+    struct doveadm_server *s = &w->dovecot;
+    s->user = o->user;
+    prepare(s, o);
     switch ((enum dsync_task)o->task) {
         case DSYNC_COPY:
         case DSYNC_REFILL:
@@ -290,6 +303,10 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
             return work_folder_restore(s, o, run_mailbox);
         case DSYNC_LIST:
             return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
+        case DSYNC_OWN:
+            return list_own(s, o->names.prefix);
+        case DSYNC_SUBSCRIBED:
+            return doveadm_server_run(s, WORDS("mailbox list", "-s", "*", "*"));
         case DSYNC_CHANGES:
             return fetch_changes(s, &o->mailbox);
         case DSYNC_UIDS:

@@ -4,7 +4,7 @@
 /* A person's hint ends the patience of a user whose last visit failed. */
 static void follow(struct hinted *h, struct feed_user *u, uint64_t now)
 {
-    bool touched = u->hint >= HINT_TOUCH, quick = h->world->quick && u->hint < HINT_EVENT;
+    bool touched = u->hint >= HINT_TOUCH, quick = h->world->quick && u->hint <= HINT_EVENT;
     if (u->hint == HINT_REMOVED || (touched && u->unread_ms != 0)) {
         u->unread_ms = u->unread_ms != 0 ? now : 0;
         feed_user_unload(u);
@@ -84,6 +84,7 @@ static void look_done(struct sweep *s, enum status status)
 
 void hinted_add(struct hinted *h, struct feed_user *u, enum user_hint hint)
 {
+    u->subscriptions_changed |= h->world->quick && hint == HINT_EVENT;
     u->hint = hint > u->hint ? hint : u->hint;
     if (!list_linked(&u->hinted)) {
         u->hinted_ms = uv_now(h->world->loop);

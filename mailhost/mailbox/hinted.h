@@ -7,8 +7,8 @@
  * for the next look. A user whose last visit failed is in no look, as in a sweep, but is visited by
  * itself.
  *
- * Where mail is copied, hints about flags and messages need no look: they get a quick visit. A
- * client sets one flag after the other, so that visit waits until the client pauses.
+ * Where mail is copied, the hints of Dovecot need no look: they get a quick visit. A client sets
+ * one flag after the other, so that visit waits until the client pauses.
  *
  * A look that fails is not made again: the next sweep sees the same. */
 #ifndef MQ_MAILHOST_MAILBOX_HINTED_H

@@ -335,7 +335,13 @@ static void stamps_next(struct sweep *s)
     s->users_at = s->users.size;
     take_stamps(s, NULL);
     s->users.size = s->kept;
-    s->turn_at = s->turn_at + SWEEP_IN_TURN < s->stamped_n ? s->turn_at + SWEEP_IN_TURN : 0;
+    if (s->turn_at < s->stamped_n) {
+        s->turn_at += SWEEP_IN_TURN;
+    }
+    if (s->turn_at >= s->stamped_n && s->started_ms >= s->round_ms + SWEEP_ROUND_MS) {
+        s->turn_at = 0;
+        s->round_ms = s->started_ms;
+    }
     listings_start(s);
 }
 
@@ -419,7 +425,7 @@ static void compare_subscribed(struct sweep *s, struct feed_user *u)
     for (uint32_t i = 0; i < u->mailboxes_n; i++) {
         const struct feed_mailbox *m = &u->mailboxes[i];
         if (m->present && m->subscribed != seen_since(s, m->subscribed_seen)) {
-            u->subscriptions_changed = true;
+            u->subscriptions_changed = u->quick = true;
             s->dirty(s, u);
             return;
         }
@@ -459,6 +465,7 @@ static void on_status_row(void *arg, const struct listing_row *row)
         u->patient_until_ms = m->missed ? 0 : u->patient_until_ms;
     }
     if (m == NULL || m->missed || roster_differs(m, row, feed_name_hash(name))) {
+        u->quick |= m != NULL && m->present && !m->missed; /* it goes on slowly if it misses `m` */
         s->dirty(s, u);
     }
 }
@@ -493,7 +500,7 @@ static void count_idle(struct sweep *s, struct feed_user *u)
     s->idle_n += u->state == USER_IDLE;
 }
 
-/* A visit reads subscriptions too. */
+/* A visit reads subscriptions too, unless it is a quick one. */
 static bool somebody_stays_unvisited(struct sweep *s)
 {
     s->idle_n = 0;
@@ -533,7 +540,7 @@ static void on_ended(struct child *c)
         each_of_chunk(s, make_dirty);
     } else if (s->step == SWEEP_STATUS) {
         each_of_chunk(s, compare_seen);
-        if (somebody_stays_unvisited(s)) {
+        if (s->world->quick || somebody_stays_unvisited(s)) {
             start_listing(s, SWEEP_SUBSCRIPTIONS);
             return;
         }

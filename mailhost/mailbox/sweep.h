@@ -8,7 +8,7 @@
  *   STAMPS         only in a large store whose mail is copied: the helper looks at the files of
  *                  each user (mailhost/helper/stamp.h). A user whose files are as before its last
  *                  listing needs none. The stamps may miss something, such as a new location in
- *                  the user database. So SWEEP_IN_TURN users of each sweep are listed all the same
+ *                  the user database. So a sweep lists up to SWEEP_IN_TURN more users in turn
  *   STATUS         doveadm mailbox status -F, for SWEEP_USERS_MAX users at a time, compared with
  *                  the roster row by row
  *   SUBSCRIPTIONS  doveadm mailbox list -s -F, the same users
@@ -41,6 +41,7 @@
 
 #define SWEEP_USERS_MAX 200u /* in one listing */
 #define SWEEP_IN_TURN   50u
+#define SWEEP_ROUND_MS  600000u /* from one turn of a user to its next, at least */
 #define SWEEP_FILE_MAX  (32u * 1024u * 1024u)
 
 enum sweep_step {
@@ -63,6 +64,7 @@ struct sweep {
     size_t kept;           /* bytes of `users` that are to be listed, while stamps are taken */
     uint32_t stamped_n, kept_n, changed_n; /* users; changed_n: kept because of a new stamp */
     uint32_t turn_at;                      /* the first one that is listed in turn */
+    uint64_t round_ms;                     /* when turn_at last went back to 0 */
     uint64_t before_listings_us;
     struct listing listing;
     struct buffer settings; /* being read; see visit_world */

@@ -256,6 +256,13 @@ static int compare_boxes(const void *a, const void *b)
     return memcmp(x->guid.bytes, y->guid.bytes, sizeof(x->guid.bytes));
 }
 
+void visit_sort_boxes(struct visit *v)
+{
+    if (v->boxes_n > 0) {
+        qsort(v->boxes, v->boxes_n, sizeof(*v->boxes), compare_boxes);
+    }
+}
+
 static bool listed(const struct visit_box *boxes, uint32_t n, const struct uuid *guid)
 {
     struct visit_box key = {.guid = *guid};
@@ -585,8 +592,8 @@ static void after_listing(struct visit *v)
     bool succeeded = doveadm_listing_whole(&v->child) && v->listing_status == OK;
     if (v->listings == 1) {
         v->restores = v->user->copy.repair.kind == REPAIR_RESTORE;
+        visit_sort_boxes(v);
         if (v->boxes_n > 0) {
-            qsort(v->boxes, v->boxes_n, sizeof(*v->boxes), compare_boxes);
             leave_out_twins(v);
         }
         note_missed(v);
@@ -699,14 +706,23 @@ bool visit_in_vain(const struct visit *v)
     return looked && !v->reported && !v->first;
 }
 
+/* The home begins with a session, because only that shows an index in memory (CAUSE_UNINDEXED).
+ * Public folders need a listing of their own. */
+static bool may_be_quick(const struct visit *v)
+{
+    const struct feed_user *u = v->user;
+    char prefix[SETTING_ITEM_MAX];
+    return v->dovecot != NULL && (u->mailboxes_n > 0 || u->home_elsewhere) && u->failures == 0 &&
+           !u->holding && !feed_config_public(v->world->config, u->name, prefix);
+}
+
 void visit_advance(struct visit *v)
 {
     const struct feed_user *u = v->user;
     switch (v->step) {
         case VISIT_CURSORS:
             v->resumes = u->resumes != 0 && u->resumes == roster_digest(u) && !v->one_sided;
-            if (v->dovecot != NULL && u->mailboxes_n > 0 && u->failures == 0 && !u->holding &&
-                !v->subscriptions_wanted) {
+            if (may_be_quick(v)) {
                 visit_quick_start(v);
             } else {
                 listing_start(v);

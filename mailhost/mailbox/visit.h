@@ -110,7 +110,10 @@ struct visit_box { /* one row of the listing */
     uint32_t had, had_uidnext; /* as the last report has it */
     char *name;                /* the server's separator */
     bool visited;
-    bool anchors; /* a quick visit reports its anchor even if nothing has changed */
+    /* For a quick visit: */
+    bool anchors;    /* it reports the anchor even if nothing has changed */
+    bool new_name;   /* the record lacks the mailbox, or has it under another name */
+    bool subscribed; /* as Dovecot has it, or else as the record has it */
 };
 
 struct visit {

@@ -17,6 +17,8 @@ void visit_ask(struct visit *v, int kind);
 /* Nothing is open any more: the visit is done. */
 void visit_closed(struct visit *v);
 void visit_add_box(struct visit *v, const struct listing_row *row);
+/* By their GUIDs. */
+void visit_sort_boxes(struct visit *v);
 void visit_quick_start(struct visit *v);
 /* The next mailbox of a quick visit, or its end. */
 void visit_quick_next(struct visit *v);

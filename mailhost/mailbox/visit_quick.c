@@ -1,11 +1,12 @@
-/* The quick form of a visit, for the common changes: messages have come or gone, or have other
- * flags. Commands on a kept connection to Dovecot replace two programs, and cost a tenth of them.
+/* The quick form of a visit, for the common changes. Commands on a kept connection to Dovecot
+ * replace two programs, and cost a tenth of them.
  *
- *   DSYNC_LIST -> for each mailbox that differs: DSYNC_UIDS if it has lost messages, DSYNC_CHANGES,
- *   and the report
+ *   DSYNC_LIST -> DSYNC_OWN if a name is new -> DSYNC_SUBSCRIBED if folders may have changed ->
+ *   for each mailbox that differs: DSYNC_UIDS if it has lost messages, DSYNC_CHANGES, the report
  *
- * It reports only if the user has the same mailboxes under the same names, and all numbers add up.
- * In every other case, and after any failure, the visit goes on with its listing.
+ * It reports only if the user still has all mailboxes, and all numbers add up. In every other case,
+ * and after any failure, the visit goes on with its listing. Only that program tells why a mailbox
+ * is missing.
  *
  * Each report has the anchor (imap_pull.h). A mailbox that went back to a snapshot may have its old
  * numbers again. So a delivery that has changed no number reports the anchor of the INBOX. A visit
@@ -66,13 +67,20 @@ static bool has_lost(const struct visit_box *b)
     return b->messages < b->had + (b->uidnext - b->had_uidnext);
 }
 
-/* Do the changes since the last report tell all? */
-static bool goes_on_from_cursor(struct visit *v, const struct visit_box *b)
+static bool differs(struct visit *v, const struct visit_box *b)
+{
+    return visit_box_differs(v, b) ||
+           feed_user_find(v->user, &b->guid)->subscribed != b->subscribed;
+}
+
+/* Does one page with the changes since the last report tell all? */
+static bool fits_a_page(struct visit *v, const struct visit_box *b)
 {
     const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
-    visit_report_name(v, b->name, v->box_name);
-    return m != NULL && m->present && m->name_hash == feed_name_hash(v->box_name) &&
-           !m->cursor.in_progress &&
+    if (m == NULL) {
+        return b->messages <= PULL_PAGE_MESSAGES_MAX;
+    }
+    return m->present && !m->cursor.in_progress &&
            imap_pull_plan(&m->cursor, b->uidvalidity, b->uidnext, b->highestmodseq).from_modseq !=
                0 &&
            b->uidnext - b->had_uidnext <= PULL_PAGE_MESSAGES_MAX &&
@@ -80,25 +88,19 @@ static bool goes_on_from_cursor(struct visit *v, const struct visit_box *b)
             (b->highestmodseq > m->cursor.modseq && v->user->copy.repair.kind == REPAIR_NONE));
 }
 
-static bool take_boxes(struct visit *v, struct buffer *answer)
+static bool begin_reports(struct visit *v)
 {
-    uint32_t known = 0, differ = 0;
     struct visit_box *inbox = NULL;
-    read_boxes(v, answer);
-    for (uint32_t i = 0; i < v->user->mailboxes_n; i++) {
-        known += v->user->mailboxes[i].present;
-    }
-    for (uint32_t i = 0; i < v->boxes_n; i++) {
-        struct visit_box *b = &v->boxes[i];
-        v->digest += dsync_state_part(&b->guid, b->uidnext, b->highestmodseq);
-        b->anchors = v->resumes && b->had > 0;
+    uint32_t differ = 0;
+    for (struct visit_box *b = v->boxes; b < v->boxes + v->boxes_n; b++) {
         inbox = strcmp(b->name, "INBOX") == 0 ? b : inbox;
-        differ += visit_box_differs(v, b);
-        if ((b->anchors || visit_box_differs(v, b)) && !goes_on_from_cursor(v, b)) {
+        b->anchors = v->resumes && b->had > 0;
+        differ += differs(v, b);
+        if ((b->anchors || differs(v, b)) && !fits_a_page(v, b)) {
             return false;
         }
     }
-    if (v->listing_status != OK || known != v->boxes_n || inbox == NULL) {
+    if (inbox == NULL || (inbox->new_name && v->user->mailboxes_n > 0)) {
         return false;
     }
     inbox->anchors |= differ == 0 && v->delivered && inbox->had > 0;
@@ -109,20 +111,121 @@ static bool take_boxes(struct visit *v, struct buffer *answer)
     return true;
 }
 
+static bool ask(struct visit *v, enum dsync_task task, const struct dsync_mailbox *m)
+{
+    return dsync_start(v->dovecot, task, v->user->name, m, NULL) == OK;
+}
+
+/* A run's state does not show a name or a subscription, so such a change has no digest. */
+static void folders_changed(struct visit *v)
+{
+    v->digest = 0;
+    v->resumes = false;
+}
+
+static bool take_boxes(struct visit *v, struct buffer *answer)
+{
+    uint32_t missing = 0, new_names = 0;
+    read_boxes(v, answer);
+    visit_sort_boxes(v);
+    for (uint32_t i = 0; i < v->user->mailboxes_n; i++) {
+        missing += v->user->mailboxes[i].present;
+    }
+    for (struct visit_box *b = v->boxes; b < v->boxes + v->boxes_n; b++) {
+        const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
+        if (b > v->boxes && uuid_equal(&b[-1].guid, &b->guid)) {
+            return false;
+        }
+        visit_report_name(v, b->name, v->box_name);
+        b->new_name = m == NULL || m->name_hash != feed_name_hash(v->box_name);
+        b->subscribed = m != NULL && m->subscribed;
+        v->digest += dsync_state_part(&b->guid, b->uidnext, b->highestmodseq);
+        missing -= m != NULL && m->present;
+        new_names += b->new_name;
+    }
+    if (v->listing_status != OK || missing > 0) {
+        return false;
+    }
+    if (new_names == 0 && !v->subscriptions_wanted) {
+        return begin_reports(v);
+    }
+    /* Names need the separator, which a session tells, and the prefix from Dovecot's settings. */
+    return v->world->namespaces.hash != 0 && v->world->config->names.separator != '\0' &&
+           v->user->copy.repair.kind == REPAIR_NONE &&
+           ask(v, new_names > 0 ? DSYNC_OWN : DSYNC_SUBSCRIBED, NULL);
+}
+
+/* NULL: no mailbox has this name. */
+static struct visit_box *find_box(struct visit *v, const char *name)
+{
+    struct visit_box *b = v->boxes;
+    while (b < v->boxes + v->boxes_n && strcmp(b->name, name) != 0) {
+        b++;
+    }
+    return b < v->boxes + v->boxes_n ? b : NULL;
+}
+
+static bool may_be_foreign(const struct visit_box *b)
+{
+    return b->new_name && strcmp(b->name, "INBOX") != 0;
+}
+
+/* A new name in another namespace may be the folder of another user. A session decides that. */
+static bool take_own(struct visit *v, struct buffer *answer)
+{
+    uint32_t foreign = 0;
+    size_t at = 0;
+    for (uint32_t i = 0; i < v->boxes_n; i++) {
+        foreign += may_be_foreign(&v->boxes[i]);
+    }
+    for (const char *name; (name = doveadm_value((char *)answer->data, answer->size, &at));) {
+        const struct visit_box *b = find_box(v, name);
+        foreign -= b != NULL && may_be_foreign(b);
+    }
+    folders_changed(v);
+    return foreign == 0 && ask(v, DSYNC_SUBSCRIBED, NULL);
+}
+
+static bool take_subscribed(struct visit *v, struct buffer *answer)
+{
+    size_t at = 0;
+    for (uint32_t i = 0; i < v->boxes_n; i++) {
+        v->boxes[i].subscribed = false;
+    }
+    for (const char *name; (name = doveadm_value((char *)answer->data, answer->size, &at));) {
+        struct visit_box *b = find_box(v, name);
+        if (b != NULL) {
+            b->subscribed = true;
+        }
+    }
+    for (const struct visit_box *b = v->boxes; b < v->boxes + v->boxes_n; b++) {
+        if (!b->new_name && feed_user_find(v->user, &b->guid)->subscribed != b->subscribed) {
+            folders_changed(v);
+        }
+    }
+    return begin_reports(v);
+}
+
+/* 0: the record lacks the mailbox. */
+static uint64_t reported_modseq(struct visit *v, const struct visit_box *b)
+{
+    const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
+    return m != NULL ? m->cursor.modseq : 0;
+}
+
 static bool ask_changes(struct visit *v)
 {
     const struct visit_box *b = &v->boxes[v->box_at];
-    struct dsync_mailbox since = {.guid = b->guid,
-                                  .messages = v->survivors,
-                                  .modseq = feed_user_find(v->user, &b->guid)->cursor.modseq + 1};
-    return dsync_start(v->dovecot, DSYNC_CHANGES, v->user->name, &since, NULL) == OK;
+    return ask(v, DSYNC_CHANGES,
+               &(struct dsync_mailbox){
+                   .guid = b->guid, .messages = v->survivors, .modseq = reported_modseq(v, b) + 1});
 }
 
 static bool read_box(struct visit *v, struct visit_box *b)
 {
     b->visited = true;
     v->box_at = (uint32_t)(b - v->boxes);
-    v->only_anchors = !visit_box_differs(v, b);
+    v->only_anchors = !differs(v, b);
     v->survivors = b->had;
     imap_pull_deinit(&v->pull);
     if (imap_pull_init(&v->pull) != OK) {
@@ -130,8 +233,7 @@ static bool read_box(struct visit *v, struct visit_box *b)
     }
     return v->only_anchors || !has_lost(b)
                ? ask_changes(v)
-               : dsync_start(v->dovecot, DSYNC_UIDS, v->user->name,
-                             &(struct dsync_mailbox){.guid = b->guid}, NULL) == OK;
+               : ask(v, DSYNC_UIDS, &(struct dsync_mailbox){.guid = b->guid});
 }
 
 /* The mailboxes that have lost messages come last. So the record learns of a moved message before
@@ -141,7 +243,7 @@ void visit_quick_next(struct visit *v)
     for (uint32_t i = 0; i < 2 * v->boxes_n; i++) {
         struct visit_box *b = &v->boxes[i % v->boxes_n];
         if (!b->visited && (i >= v->boxes_n || b->messages >= b->had) &&
-            (b->anchors || visit_box_differs(v, b))) {
+            (b->anchors || differs(v, b))) {
             if (!read_box(v, b)) {
                 visit_advance(v);
             }
@@ -208,26 +310,27 @@ static enum status add_message(struct imap_pull *p, const struct row *r)
 static bool take_messages(struct visit *v, struct buffer *answer)
 {
     const struct visit_box *b = &v->boxes[v->box_at];
-    const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
+    uint64_t from_modseq = reported_modseq(v, b);
     struct imap_pull *p = &v->pull;
     uint32_t came = 0;
     enum status s = OK;
     for (struct row r = {.at = 0}; s == OK && next_row(answer, &r) && number(&r, 0) < b->uidnext;) {
-        came += number(&r, 0) >= b->had_uidnext;
+        came += from_modseq == 0 || number(&r, 0) >= b->had_uidnext;
         s = add_message(p, &r);
     }
-    if (s != OK || m == NULL || came != b->messages - v->survivors) {
+    if (s != OK || came != b->messages - v->survivors) {
         return false;
     }
     p->uidvalidity = b->uidvalidity;
     p->uidnext = b->uidnext;
     p->highestmodseq = b->highestmodseq;
     p->exists = b->messages;
-    p->plan = (struct pull_plan){.from_modseq = m->cursor.modseq, .to_modseq = b->highestmodseq};
+    p->plan = (struct pull_plan){
+        .from_modseq = from_modseq, .to_modseq = b->highestmodseq, .why = "never reported"};
     p->page.first_uid = 1;
     p->page.last_uid = UINT32_MAX;
     p->page.last = true;
-    visit_fill_box(v, m->subscribed);
+    visit_fill_box(v, b->subscribed);
     visit_report_page(v);
     return true;
 }
@@ -236,12 +339,14 @@ static bool take_messages(struct visit *v, struct buffer *answer)
 
 static void on_answer(struct dsync *d)
 {
+    static bool (*const take[])(struct visit * v, struct buffer * answer) = {
+        [DSYNC_LIST] = take_boxes,
+        [DSYNC_OWN] = take_own,
+        [DSYNC_SUBSCRIBED] = take_subscribed,
+        [DSYNC_CHANGES] = take_messages,
+        [DSYNC_UIDS] = take_uids};
     struct visit *v = d->arg;
-    bool goes_on = v->step == VISIT_QUICK && d->end == DSYNC_OK &&
-                   (d->task == DSYNC_LIST   ? take_boxes(v, &d->state)
-                    : d->task == DSYNC_UIDS ? take_uids(v, &d->state)
-                                            : take_messages(v, &d->state));
-    if (!goes_on) {
+    if (v->step != VISIT_QUICK || d->end != DSYNC_OK || !take[d->task](v, &d->state)) {
         visit_advance(v);
     }
 }
@@ -252,7 +357,7 @@ void visit_quick_start(struct visit *v)
     v->cpu_us += LIST_US;
     v->dovecot->ended = on_answer;
     v->dovecot->arg = v;
-    if (dsync_start(v->dovecot, DSYNC_LIST, v->user->name, NULL, NULL) != OK) {
+    if (!ask(v, DSYNC_LIST, NULL)) {
         visit_advance(v);
     }
 }

@@ -88,7 +88,7 @@ def restart_costs_no_run(sites, end=Feed.stop, seconds=60):
     return last_run(sites.beijing) == before
 
 
-@pytest.mark.seconds(60, full=3000)
+@pytest.mark.seconds(60, full=4000)
 def test_many_users_stay_in_step_and_rest_costs_little(sites, beijing, shanghai, full):
     users = [f"u{n}@beijing.test" for n in range(int(os.environ.get("MQ_USERS", 10000))
                                                  if full else 56)]
@@ -141,7 +141,7 @@ def sweep_against_doveadm(site, sweeps=5):
 
 
 @pytest.mark.seconds(30)
-def test_changes_of_messages_start_no_program(sites, beijing, shanghai, ledger):
+def test_changes_start_no_program(sites, beijing, shanghai, ledger):
     anna, programs = ledger.client(ANNA), [Programs(site) for site in sites]
     sites.start(ANNA, feed={"dovecot.sweep_interval": "20s"})
     ids = anna.appends(at=beijing, count=10)
@@ -164,13 +164,33 @@ def test_changes_of_messages_start_no_program(sites, beijing, shanghai, ledger):
             uid = imap.uid("SEARCH", "ALL")[1][0].split()[-1]
             assert imap.uid("MOVE", uid, "Work")[0] == "OK"
 
+    names = ["Work"]
+
+    def makes_folder():
+        names.append(f"Work/{len(names)}")
+        with anna.imap(beijing) as imap:
+            assert imap.create(names[-1])[0] == "OK"
+        anna.appends(at=beijing, folder=names[-1])
+
+    def renames():
+        names.append(f"Job {len(names)}")
+        with anna.imap(beijing) as imap:
+            assert imap.rename(f'"{names[-2]}"', f'"{names[-1]}"')[0] == "OK"
+
+    def subscribes():
+        with anna.imap(beijing) as imap:
+            change = imap.unsubscribe if imap.lsub()[1] != [None] else imap.subscribe
+            assert change("Work")[0] == "OK"
+
     for step in (lambda: anna.gets_mail_by_lmtp(at=beijing),
                  lambda: change_flags(beijing.dovecot, ANNA, count=3, pause_seconds=0),
                  lambda: anna.appends(at=beijing, folder="Work"),
                  moves,
                  lambda: anna.deletes([ids.pop(1)], at=beijing),
-                 lambda: anna.pops(at=beijing, delete=True)):
+                 lambda: anna.pops(at=beijing, delete=True),
+                 makes_folder, renames, subscribes):
         assert any(is_quick(step) for _ in range(3))
+    eventually(sites.cluster.says_all_mail_is_twice)
     assert ledger.lost(shanghai) == [] and ledger.undeleted(shanghai) == []
 
 
