@@ -42,7 +42,8 @@ struct snapshot_source {
     struct shard *shard;
     struct job job;
     bool busy, freed, head_sent, complete;
-    uint64_t min_index, offset;
+    node_id to;
+    uint64_t min_index, max_index, offset;
     struct snapshot_pin *pin;
     uint8_t *data;
     size_t data_size;
@@ -162,6 +163,7 @@ static void send_head(struct snapshot_source *c)
         m.checkpoint = d->checkpoint;
         m.digest = (ProtobufCBinaryData){sizeof(d->digest), d->digest};
         m.offset = c->offset;
+        log_info("event=snapshot.serving shard=%u to_node=%u", c->shard->o.shard, c->to);
     }
     size_t size = mq__snapshot_head__get_packed_size(&m);
     uint8_t *header = malloc(size);
@@ -237,7 +239,9 @@ static void on_opened(struct job *j)
     if (c->status != OK) {
         free(c->pin);
         c->pin = NULL;
-    } else if (c->pin->descriptor.configuration == NULL) { /* a new replica that is still empty */
+    } else if (c->pin->descriptor.configuration == NULL ||
+               c->pin->descriptor.index > c->max_index) {
+        /* This replica is still empty, or the log of the receiver ends before the checkpoint. */
         c->status = STATUS_NOT_FOUND;
     }
     if (c->freed) {
@@ -344,6 +348,7 @@ static enum status check(struct host *h, node_id from, const Mq__SnapshotRequest
 static enum status begin(struct snapshot_source *c, const Mq__SnapshotRequest *m)
 {
     c->min_index = m->min_index;
+    c->max_index = m->max_index != 0 ? m->max_index : UINT64_MAX;
     c->data = malloc(SNAPSHOT_PIECE_BYTES);
     if (c->data == NULL) {
         return STATUS_NO_MEMORY;
@@ -384,6 +389,7 @@ enum status snapshot_source_new(struct host *h, node_id from, const struct frame
     }
     c->host = h;
     c->shard = s;
+    c->to = from;
     *out_c = c; /* the head may be sent from inside: the owner must be able to find it */
     status = begin(c, m);
     mq__snapshot_request__free_unpacked(m, NULL);
@@ -393,6 +399,5 @@ enum status snapshot_source_new(struct host *h, node_id from, const struct frame
         free(c);
         return status;
     }
-    log_info("event=snapshot.serving shard=%u to_node=%u", s->o.shard, from);
     return OK;
 }

@@ -85,11 +85,13 @@ static void K2_a_snapshot_goes_on_where_its_connection_broke(void)
     end();
 }
 
-static enum status ask_for_a_snapshot(uint32_t node, struct snapshot_source **out_c)
+static enum status ask_for_a_snapshot(uint32_t node, uint64_t max_index,
+                                      struct snapshot_source **out_c)
 {
     struct shard *s = shard_of(node);
     Mq__SnapshotRequest m = MQ__SNAPSHOT_REQUEST__INIT;
     m.shard = SHARD;
+    m.max_index = max_index;
     m.epoch_number = s->o.epoch.number;
     m.epoch_id = s->o.epoch.id;
     m.cluster_id = (ProtobufCBinaryData){16, s->host->o.cluster.bytes};
@@ -117,7 +119,7 @@ static void K2_a_receiver_that_comes_back_quickly_leaves_little_behind(void)
     uint32_t taken = 0;
     enum status status = OK;
     for (int i = 0; i < 100; i++) {
-        status = ask_for_a_snapshot(source, &c);
+        status = ask_for_a_snapshot(source, UINT64_MAX, &c);
         if (status == OK) {
             taken++;
             snapshot_source_free(c);
@@ -131,12 +133,27 @@ static void K2_a_receiver_that_comes_back_quickly_leaves_little_behind(void)
     CHECK(list_empty(
         &shard_of(source)
              ->host->snapshot_sources)); /* no head was sent, so nobody can go on with these pins */
-    CHECK_EQ(ask_for_a_snapshot(source, &c), OK);
+    CHECK_EQ(ask_for_a_snapshot(source, UINT64_MAX, &c), OK);
     run(100);
     snapshot_source_free(c);
     CHECK(!list_empty(&shard_of(source)->host->snapshot_sources)); /* with this one they can */
     write_some(5);
     check_equal();
+    end();
+}
+
+/* The receiver would refuse it, and ask again twice a second. Each try would leave a pin. */
+static void K4_a_snapshot_beyond_the_log_of_the_receiver_is_not_served(void)
+{
+    begin();
+    write_some(20);
+    run(1000);
+    uint32_t source = wait_leader();
+    CHECK_OK(
+        ask_for_a_snapshot(source, nodes[source].toy.durable.index - 1, &nodes[source].source));
+    run(100);
+    CHECK(nodes[source].source == NULL);
+    CHECK(list_empty(&shard_of(source)->host->snapshot_sources));
     end();
 }
 
@@ -413,6 +430,7 @@ CHECK_MAIN
     RUN(K1_a_checkpoint_that_is_not_durable_is_no_snapshot);
     RUN(K2_a_receiver_that_comes_back_quickly_leaves_little_behind);
     RUN(K2_a_snapshot_goes_on_where_its_connection_broke);
+    RUN(K4_a_snapshot_beyond_the_log_of_the_receiver_is_not_served);
     RUN(K4_a_repair_outside_the_log_is_not_taken);
     RUN(a_replica_without_its_state_gives_up_its_log_and_votes_on);
     RUN(a_replica_without_its_state_keeps_what_another_one_lacks);
