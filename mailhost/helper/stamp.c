@@ -240,7 +240,7 @@ static uint64_t cpu_us(void)
 
 void stamp_users(struct doveadm_server *s, const char *prefix, char *text, struct stamps *out)
 {
-    uint64_t began_us = cpu_us(), now_ms = clock_monotonic_ms(&clock_system);
+    uint64_t began_us = cpu_us(), began_ms = clock_monotonic_ms(&clock_system);
     char *line;
     *out = (struct stamps){0};
     for (unsigned i = 0; i < STAMP_USERS_MAX && (line = strsep(&text, "\n")) != NULL; i++) {
@@ -250,11 +250,16 @@ void stamp_users(struct doveadm_server *s, const char *prefix, char *text, struc
         if (p == NULL) {
             continue;
         }
-        bool is_lost = p->walked == 0 && now_ms >= p->asked_ms + ASK_AGAIN_MS;
-        if (!s->lost && (anew != 0 || p->asked_ms == 0 || is_lost)) {
+        if (anew != 0 || (p->walked == 0 && began_ms >= p->asked_ms + ASK_AGAIN_MS)) {
+            p->asked_ms = 0;
+        }
+        if (clock_monotonic_ms(&clock_system) - began_ms >= s->config->pull_deadline_ms / 3) {
+            continue;
+        }
+        if (p->asked_ms == 0 && !s->lost) {
             ask_tops(s, prefix, p);
         }
-        uint64_t stamp = stamp_place(p);
+        uint64_t stamp = p->asked_ms != 0 ? stamp_place(p) : 0;
         out->users[i] = p->logs >= folders ? stamp : 0;
     }
     out->cpu_us = cpu_us() - began_us;

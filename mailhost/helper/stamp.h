@@ -11,7 +11,9 @@
  * A user has no stamp:
  *   - if the walk finds fewer logs than the user has folders. Some of them are elsewhere then
  *   - if the INBOX lies outside the other folders, or a symbolic link leads to a directory
- *   - if something has changed within STAMP_YOUNG_MS. A further change could get the same time */
+ *   - if something has changed within STAMP_YOUNG_MS. A further change could get the same time
+ *   - if the order has used a third of its deadline. A worker that misses the deadline ends, and
+ *     forgets all paths. So on a slow host each sweep learns the paths of some more users */
 #ifndef MQ_MAILHOST_HELPER_STAMP_H
 #define MQ_MAILHOST_HELPER_STAMP_H
 
