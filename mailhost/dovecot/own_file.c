@@ -89,7 +89,8 @@ static void add_metrics(struct sentence *s)
     "    subscriptions = no\n"
 #define SERVER_COMMENT \
     "\n# doveadm-server keeps what it deletes, has no quota, and serves many runs.\n"
-/* Each worker of the helper (HELPER_WORKERS_MAX) may hold one. Dovecot's default is 100. */
+/* Each worker of the helper (HELPER_WORKERS_MAX) may hold one. Dovecot's default is 100. A process
+ * serves only 50 connections, because it gets slower with each command (SERVER_COMMANDS_MAX). */
 #define SERVER_PROCESSES "  process_limit = 300\n}\n"
 
 /* The target is the namespace itself. Only then the quota leaves it out. */
@@ -107,7 +108,7 @@ static void add_retention_2_3(struct sentence *s, const char *directory)
                  "    -o plugin/lazy_expunge=" KEPT_PREFIX
                  " \\\n"
                  "    -o plugin/lazy_expunge_only_last_instance=no -o plugin/quota_rule=*:bytes=0\n"
-                 "  service_count = 1000\n" SERVER_PROCESSES,
+                 "  service_count = 50\n" SERVER_PROCESSES,
                  directory);
 }
 
@@ -136,7 +137,7 @@ static void add_retention_2_4(struct sentence *s, const char *directory)
                  "  executable = doveadm-server -o lazy_expunge_mailbox=" KEPT_PREFIX
                  "all \\\n"
                  "    -o lazy_expunge_only_last_instance=no -o quota_enforce=no\n"
-                 "  restart_request_count = 1000\n" SERVER_PROCESSES,
+                 "  restart_request_count = 50\n" SERVER_PROCESSES,
                  directory);
 }
 

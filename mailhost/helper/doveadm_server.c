@@ -226,6 +226,7 @@ bool doveadm_server_connect(struct doveadm_server *s)
                             a.sun_path);
     } else {
         s->connected_ms = clock_monotonic_ms(&clock_system);
+        s->commands = 0;
         return true;
     }
     doveadm_server_disconnect(s);
@@ -241,6 +242,14 @@ void doveadm_server_disconnect(struct doveadm_server *s)
     }
     s->fd = -1;
     s->answer_n = s->value_at = 0;
+}
+
+void doveadm_server_renew(struct doveadm_server *s)
+{
+    if (clock_monotonic_ms(&clock_system) - s->connected_ms >= SERVER_CONNECTION_MS ||
+        s->commands >= SERVER_COMMANDS_MAX) {
+        doveadm_server_disconnect(s);
+    }
 }
 
 static bool lost(struct doveadm_server *s)
@@ -270,6 +279,7 @@ bool doveadm_server_send(struct doveadm_server *s, const char *const *words)
     }
     s->answer_n = s->value_at = 0;
     s->sent_ms = clock_wall_ms(&clock_system);
+    s->commands++;
     for (const char *word = s->user; word != NULL; word = *words++) {
         line[n++] = '\t';
         for (; *word != '\0' && n < sizeof(line) - 4; word++) {

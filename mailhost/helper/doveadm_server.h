@@ -16,6 +16,12 @@
 #define ANSWER_MAX (4u * 1024u * 1024u)
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
+/* A younger connection has Dovecot's present settings. And an idle one gives its process back. */
+#define SERVER_CONNECTION_MS 60000
+/* Each command leaves a signal handler behind in doveadm-server 2.3, and makes all later commands
+ * of that process slower. Dovecot counts only connections before it replaces a process. */
+#define SERVER_COMMANDS_MAX 32u
+
 struct doveadm_server {
     /* Set by the owner; borrowed. */
     const struct feed_config *config;
@@ -28,7 +34,8 @@ struct doveadm_server {
      * each command fails, until the owner clears this or disconnects. */
     bool lost;
     uint64_t connected_ms;
-    uid_t uid; /* of Dovecot's process: root, unless `service doveadm` names a user */
+    uint64_t commands; /* on this connection */
+    uid_t uid;         /* of Dovecot's process: root, unless `service doveadm` names a user */
     char base[FEED_PATH_MAX]; /* Dovecot's base_dir; empty: not known, or nothing listens there */
     enum dsync_end end;
     char why[DSYNC_WHY_MAX];
@@ -64,6 +71,8 @@ bool doveadm_server_account(struct doveadm_server *s, struct doveadm_account *ou
 /* Fails with the first error that Dovecot has logged for this user since the last command. true:
  * it has logged none, and `end` and `why` stay. It starts a program. */
 bool doveadm_server_log_is_clean(struct doveadm_server *s);
+/* Between two tasks: ends a connection that is too old, or has served enough commands. */
+void doveadm_server_renew(struct doveadm_server *s);
 /* Sets `end` and `why`. Returns false. */
 bool doveadm_server_fail(struct doveadm_server *s, enum dsync_end end, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -20,8 +20,6 @@
 #include "mailhost/helper/undelete.h"
 #include "mailhost/helper/work_folder.h"
 
-/* A younger connection has Dovecot's present settings. And an idle one gives its process back. */
-#define CONNECTION_MS  60000
 #define RESOLVED_MAX   16384u
 #define RESOLVED_MS    3600000u
 #define DSYNC_GREETING "\n+\nVERSION\tdsync\t"
@@ -420,10 +418,8 @@ void dsync_worker_serve(int feed, const struct feed_config *config)
              (unsigned)((config->pull_deadline_ms + 999) / 1000));
     umask(0077);
     while (true) {
-        if (clock_monotonic_ms(&clock_system) - s->connected_ms >= CONNECTION_MS) {
-            doveadm_server_disconnect(s);
-        }
-        if (doveadm_server_wait(s, feed, s->fd, s->fd < 0 ? -1 : CONNECTION_MS) == feed) {
+        doveadm_server_renew(s);
+        if (doveadm_server_wait(s, feed, s->fd, s->fd < 0 ? -1 : SERVER_CONNECTION_MS) == feed) {
             work(&worker);
         } else {
             doveadm_server_disconnect(s);

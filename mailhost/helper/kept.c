@@ -294,6 +294,7 @@ void kept_expire(struct doveadm_server *s)
         if (expire_user(dirfd(top), s->user, (time_t)((now_ms - retention_ms) / 1000)) > 0 &&
             doveadm_user_valid(s->user)) {
             s->lost = false;
+            doveadm_server_renew(s);
             (void)doveadm_server_run(s, WORDS("purge"));
         }
     }

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include "mailhost/helper/doveadm_server.h"
 #include "mailhost/process/helper_client.h"
 #include "tests/lib/check.h"
 
@@ -216,15 +217,22 @@ static int stream_of_home(int fd, const char *state)
     return stream;
 }
 
-static void begin(void)
+/* The helper keeps its deadline. The feed waits longer. */
+static void begin_with(uint64_t helper_deadline_ms)
 {
     opens = ends = drains = closes = 0;
     got_n = 0;
-    config.pull_deadline_ms = 60000;
+    config.pull_deadline_ms = helper_deadline_ms;
     CHECK_EQ(uv_loop_init(&loop), 0);
     config.helper = helper_start(&config);
     CHECK(config.helper >= 0);
+    config.pull_deadline_ms = 60000;
     dsync_init(&dsync, &loop, &config);
+}
+
+static void begin(void)
+{
+    begin_with(60000);
 }
 
 /* Then nothing is left of the run: rmdir() would fail at the end of the program. */
@@ -391,6 +399,42 @@ static void a_step_that_dovecot_has_missed_fails_the_whole_task(void)
     hears(fd, "\tanna\tmailbox list\t--\t" WORK_FOLDER "probe-%\n");
     close(fd);
     until_ended(DSYNC_FAILED, "Dovecot has closed the connection. Its log may say why");
+    finish();
+}
+
+static void a_connection_serves_only_so_many_commands(void)
+{
+    begin();
+    for (int round = 0; round < 2; round++) {
+        int fd = -1;
+        for (unsigned i = 0; i < SERVER_COMMANDS_MAX; i++) {
+            CHECK_OK(dsync_start(&dsync, DSYNC_OWN, "anna", NULL, NULL));
+            fd = fd < 0 ? connected() : fd;
+            hears(fd, "\tanna\tmailbox list\t--\t*\n");
+            says(fd, "\n+\n");
+            until_ended(DSYNC_OK, "");
+        }
+        hears_end(fd);
+    }
+    finish();
+}
+
+/* One order for all users would miss its deadline in each sweep. */
+static void a_slow_dovecot_is_asked_for_some_more_paths_in_each_order(void)
+{
+    int fd = -1;
+    config.users_max = 2;
+    begin_with(3000);
+    for (const char *const *user = WORDS("\tanna", "\tli"); *user != NULL; user++) {
+        CHECK_OK(dsync_start(&dsync, DSYNC_STAMPS, "anna", NULL, "1 0 anna\n1 0 li\n"));
+        fd = fd < 0 ? connected() : fd;
+        hears(fd, *user);
+        hears(fd, "\tmailbox path\t-t\tmailbox\t--\t" WORK_FOLDER "stamp\n");
+        sleep(1);
+        says(fd, "\n+\n");
+        until_ended(DSYNC_OK, "");
+    }
+    close(fd);
     finish();
 }
 
@@ -740,6 +784,8 @@ CHECK_MAIN
     RUN(each_answer_of_dovecot_has_its_end);
     RUN(a_dovecot_that_is_gone_is_found_again);
     RUN(a_step_that_dovecot_has_missed_fails_the_whole_task);
+    RUN(a_connection_serves_only_so_many_commands);
+    RUN(a_slow_dovecot_is_asked_for_some_more_paths_in_each_order);
     RUN(a_silent_dovecot_ends_a_run_at_each_step);
     RUN(a_canceled_run_ends_when_dovecot_has_ended_it);
     RUN(a_worker_that_dies_is_replaced);
