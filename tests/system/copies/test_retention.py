@@ -156,6 +156,16 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
     assert ledger.doubled(beijing) == ledger.lost(shanghai) == []
 
 
+def stop_reports(sites, ledger, client):
+    """Freezes the nodes. The visit that reports one more message then waits for them."""
+    sites.wait_until_equal(ANNA)
+    eventually(sites.cluster.says_all_mail_is_twice)
+    for node in sites.cluster.nodes.values():
+        node.freeze()
+    client.gets_mail_by_lmtp(at=sites.beijing)
+    eventually(lambda: ledger.lost(sites.shanghai), equals=[])
+
+
 @pytest.mark.parametrize("gate_forgets", [False, True])
 @pytest.mark.seconds(40)
 def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beijing, shanghai,
@@ -164,13 +174,8 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
     sites.start(ANNA, nodes=THREE_NODES,
                 feed={"dovecot.sweep_interval": "1s", "feed.lease_ttl": "2s"})
     anna.gets_mail_by_lmtp(at=beijing)
-    sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)
 
-    for node in cluster.nodes.values():
-        node.freeze()
-    anna.gets_mail_by_lmtp(at=beijing)  # the visit that reports this one waits for the nodes
-    eventually(lambda: ledger.lost(shanghai), equals=[])
+    stop_reports(sites, ledger, anna)
     letters = anna.gets_mail_by_lmtp(at=beijing, count=2)
     eventually(lambda: ledger.lost(shanghai), equals=[])
     anna.deletes(letters, at=beijing)
@@ -194,13 +199,8 @@ def test_a_deleted_folder_leaves_the_copy_with_mail_that_was_never_reported(site
     anna = ledger.client(ANNA)
     sites.start(ANNA, nodes=THREE_NODES, feed={"dovecot.sweep_interval": "1s"})
     anna.moves(anna.appends(at=beijing), "Work", at=beijing)
-    sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)
 
-    for node in cluster.nodes.values():
-        node.freeze()
-    anna.gets_mail_by_lmtp(at=beijing)  # the visit that reports this one waits for the nodes
-    eventually(lambda: ledger.lost(shanghai), equals=[])
+    stop_reports(sites, ledger, anna)
     anna.appends(at=beijing, folder="Work")
     anna.gets_mail_by_lmtp(at=beijing)
     eventually(lambda: ledger.lost(shanghai), equals=[])
