@@ -257,6 +257,7 @@ void stamp_users(struct doveadm_server *s, const char *prefix, char *text, struc
             continue;
         }
         if (p->asked_ms == 0 && !s->lost) {
+            doveadm_server_renew(s);
             ask_tops(s, prefix, p);
         }
         uint64_t stamp = p->asked_ms != 0 ? stamp_place(p) : 0;
