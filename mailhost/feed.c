@@ -40,7 +40,7 @@ static void enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms)
         u->again = true;
         return;
     }
-    if (u->state == USER_WAITING && u->not_before_ms <= at) {
+    if (u->state == USER_WAITING && u->not_before_ms <= at && !u->in_backlog) {
         return;
     }
     if (u->state == USER_WAITING) {
@@ -49,6 +49,7 @@ static void enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms)
         f->waiting_n++;
     }
     u->state = USER_WAITING;
+    u->in_backlog = false;
     u->not_before_ms = at;
     list_push_back(delay_ms == 0 ? lane_of(f, u) : &f->delayed, &u->queue);
 }
@@ -60,11 +61,31 @@ void feed_enqueue(struct feed *f, struct feed_user *u, uint64_t delay_ms)
     enqueue(f, u, wait_ms > delay_ms ? wait_ms : delay_ms);
 }
 
+/* After a start all users need a visit, which takes many minutes in a large store. A change must
+ * not wait for them. */
 static void sweep_dirty(struct sweep *s, struct feed_user *u)
 {
     struct feed *f = s->arg;
+    bool is_routine = !u->loaded && u->state == USER_IDLE && u->patient_until_ms == 0 &&
+                      lane_of(f, u) == &f->ready[TURN_HEALTHY];
     u->quick |= !u->loaded || (u->hint != HINT_NONE && u->hint <= HINT_EVENT);
-    feed_enqueue(f, u, 0);
+    if (!u->in_backlog) {
+        feed_enqueue(f, u, 0);
+    }
+    if (is_routine) {
+        u->in_backlog = true;
+        list_remove(&u->queue);
+        list_push_back(&f->backlog, &u->queue);
+    }
+}
+
+/* A first visit may take long. So the backlog leaves a part of the slots free for changes, and has
+ * the same part for certain. */
+static bool backlog_is_next(const struct feed *f)
+{
+    uint64_t slots = f->config.imap_children_max, part = slots / FEED_BACKLOG_PART;
+    return !list_empty(&f->backlog) &&
+           f->running_backlog < (list_empty(&f->ready[TURN_HEALTHY]) ? slots - part : part);
 }
 
 /* ---- hints ---- */
@@ -307,6 +328,7 @@ static void visit_done(struct visit *v)
     bool again = u->again;
     slot->used = false;
     f->running--;
+    f->running_backlog -= slot->of_backlog;
     if (slot->lane == TURN_SICK) {
         f->running_sick--;
         f->sick_rest_until_ms =
@@ -345,9 +367,12 @@ static struct feed_slot *free_slot(struct feed *f)
 static void run_visit(struct feed *f, enum turn_lane lane)
 {
     struct feed_slot *slot = free_slot(f);
-    struct feed_user *u = container_of(list_pop(&f->ready[lane]), struct feed_user, queue);
     must(slot != NULL);
+    slot->of_backlog = lane == TURN_HEALTHY && backlog_is_next(f);
+    struct list *first = list_pop(slot->of_backlog ? &f->backlog : &f->ready[lane]);
+    struct feed_user *u = container_of(first, struct feed_user, queue);
     f->waiting_n--;
+    u->in_backlog = false;
     u->state = USER_RUNNING;
     u->again = false;
     memset(&slot->visit, 0, sizeof(slot->visit));
@@ -360,17 +385,18 @@ static void run_visit(struct feed *f, enum turn_lane lane)
     slot->lane = lane;
     f->running++;
     f->running_sick += lane == TURN_SICK;
+    f->running_backlog += slot->of_backlog;
     feed_copy_visits(f, u);
     visit_start(&slot->visit, &f->world, u);
 }
 
 static enum turn_lane next_lane(const struct feed *f)
 {
-    struct turn t = {
-        .slots = f->config.imap_children_max,
-        .running = {f->running - f->running_sick, f->running_sick},
-        .waits = {!list_empty(&f->ready[TURN_HEALTHY]), !list_empty(&f->ready[TURN_SICK])},
-        .rests = now_ms(f) < f->sick_rest_until_ms};
+    struct turn t = {.slots = f->config.imap_children_max,
+                     .running = {f->running - f->running_sick, f->running_sick},
+                     .waits = {!list_empty(&f->ready[TURN_HEALTHY]) || backlog_is_next(f),
+                               !list_empty(&f->ready[TURN_SICK])},
+                     .rests = now_ms(f) < f->sick_rest_until_ms};
     return turn_next(&t);
 }
 
@@ -887,6 +913,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     list_init(&f->ready[TURN_HEALTHY]);
     list_init(&f->ready[TURN_SICK]);
     list_init(&f->delayed);
+    list_init(&f->backlog);
     f->budget.percent = config->sweep_cpu;
     roster_init(&f->roster, (uint32_t)config->users_max);
     enum status s = read_revoked(f, e);

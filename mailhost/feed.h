@@ -39,6 +39,7 @@
 #define FEED_STOP_MS         5000u
 #define FEED_RELEASE_MS      2000u
 #define FEED_RELEASES_MAX    1000u
+#define FEED_BACKLOG_PART    4u /* a quarter of the slots; see backlog_is_next() */
 #define FEED_AGAIN_MS        200u
 #define FEED_AGAIN_MAX_MS    5000u
 #define FEED_DOVECOT_MS      1000u /* between two tries while Dovecot does not answer */
@@ -65,7 +66,7 @@ struct feed_slot {
     struct visit visit;
     struct dsync dovecot; /* for quick visits, once the copier has started */
     struct feed *feed;
-    bool used;
+    bool used, of_backlog;
     enum turn_lane lane;
 };
 
@@ -104,9 +105,11 @@ struct feed {
     struct former former;
     char holder[NAME_MAX_BYTES + 32];
     struct list ready[TURN_LANES], delayed; /* users that wait */
+    struct list backlog; /* healthy users that wait only because their cursors are not known */
     uint64_t waiting_n;
     struct feed_slot *slots;
     uint32_t running, running_sick; /* all, and those of them in the sick lane */
+    uint32_t running_backlog;
     uint64_t sick_rest_until_ms;
     uint64_t dovecot_again_ms; /* Dovecot does not answer: one user tries then; 0 = it does */
     uint64_t notify_at_ms;     /* when systemd hears of us next */

@@ -15,7 +15,7 @@ static void follow(struct hinted *h, struct feed_user *u, uint64_t now)
     u->quick |= quick;
     if (touched) {
         u->patient_until_ms = 0;
-    } else if (u->state == USER_WAITING) {
+    } else if (u->state == USER_WAITING && !u->in_backlog) {
         return; /* it will be visited */
     }
     if (quick || !u->loaded || u->apart || u->failures > 0 || sweep_add(&h->look, u) != OK) {

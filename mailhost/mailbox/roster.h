@@ -68,6 +68,7 @@ struct feed_user {
     struct feed_mailbox *mailboxes;
     uint32_t mailboxes_n, mailboxes_capacity;
     bool loaded;
+    bool in_backlog; /* WAITING, behind the users with a known change (feed.h) */
     bool again;      /* became dirty while RUNNING */
     bool unassigned; /* no shard has it; said once */
     bool apart;      /* kept out of the common listing: its own was slow, or not whole */

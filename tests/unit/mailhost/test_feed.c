@@ -105,6 +105,24 @@ static void a_hint_is_followed_without_a_sweep(void)
     end();
 }
 
+static void a_hint_goes_before_the_first_visits_of_other_users(void)
+{
+    prepare();
+    add("anna", "INBOX", 1);
+    add("bo", "INBOX", 2);
+    begin("hang1\nhang2\nhang3\nhang4\nanna\nbo\n");
+    all_hang(true);
+    TURN_UNTIL(feed.running == 3 && feed.waiting_n == 3);
+    feed.sweep.dirty(&feed.sweep, user("anna")); /* as each further sweep does */
+    hinted_add(&feed.hinted, user("bo"), HINT_FLAGS);
+    TURN_UNTIL(user("bo")->clean_ms != 0);
+    CHECK_EQ(user("anna")->state, USER_WAITING);
+    all_hang(false);
+    deadline();
+    reported();
+    end();
+}
+
 static void a_hint_of_a_change_that_the_visit_under_way_missed_waits_for_its_end(void)
 {
     begin_without_sweeps();
@@ -450,6 +468,7 @@ CHECK_MAIN
     RUN(a_dovecot_that_is_stopped_is_one_problem_and_makes_nobody_sick);
     RUN(a_feed_that_starts_before_dovecot_waits_for_it);
     RUN(a_hint_is_followed_without_a_sweep);
+    RUN(a_hint_goes_before_the_first_visits_of_other_users);
     RUN(a_hint_of_a_change_that_the_visit_under_way_missed_waits_for_its_end);
     RUN(hints_that_find_nothing_wait_for_the_budget_and_those_of_others_with_them);
     RUN(users_that_hang_leave_a_slot_to_the_others);
