@@ -12,6 +12,8 @@
 #define KEYWORDS  "dovecot-keywords"
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 
+#define LOCK_PAUSE_MS 20u
+
 enum { INBOX, INBOX_CONTROL, STAGED, STAGED_CONTROL, STAGED_NEW, STAGED_CUR, DIRECTORIES };
 
 bool maildir_exists(const char *path)
@@ -53,10 +55,22 @@ static bool gather_in_cur(const int fds[DIRECTORIES])
     return e == NULL;
 }
 
+/* Dovecot holds this lock for a moment whenever somebody opens a changed folder. */
+static int lock_uidlist(int control)
+{
+    for (unsigned waited_ms = 0;; waited_ms += LOCK_PAUSE_MS) {
+        int lock = openat(control, UIDLIST ".lock", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+        if (lock >= 0 || errno != EEXIST || waited_ms >= MAILDIR_LOCK_MS) {
+            return lock;
+        }
+        usleep(LOCK_PAUSE_MS * 1000);
+    }
+}
+
 static bool move_under_lock(const int fds[DIRECTORIES])
 {
     int from = fds[STAGED_CONTROL], to = fds[INBOX_CONTROL];
-    int lock = openat(to, UIDLIST ".lock", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    int lock = lock_uidlist(to);
     if (lock < 0) {
         return false;
     }

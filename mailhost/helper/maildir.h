@@ -9,6 +9,8 @@
 
 #include <stdbool.h>
 
+#define MAILDIR_LOCK_MS 10000u
+
 struct maildir {
     const char *path;    /* has cur/ and new/ */
     const char *control; /* has dovecot-uidlist; usually the same */
@@ -17,7 +19,7 @@ struct maildir {
 bool maildir_exists(const char *path);
 /* `inbox` gets the messages, UIDs and GUID of `staged`, which is empty afterwards. Messages in new/
  * of `inbox` stay, and get the next UIDs. false, with errno: ENOTEMPTY if cur/ of `inbox` has
- * messages, EEXIST if it is locked. */
+ * messages, EEXIST if it stays locked for MAILDIR_LOCK_MS. */
 bool maildir_replace(const struct maildir *inbox, const struct maildir *staged);
 
 #endif
