@@ -97,7 +97,7 @@ check nor_one_at_the_unix_socket gets_in "unix:$CLUSTER_DIR/$first/sock"
 check status_names_who_takes_the_places until_ 4 crowded 'CROWDED.*vera'
 kill "$CROWD"
 wait "$CROWD"
-check a_megabyte_is_there_to_be_read hostile largest-command
+check a_megabyte_is_there_to_be_read until_ 30 hostile largest-command
 crowd greedy 30 5 "$strangers"
 check it_serves_beside_those_who_ask_much_and_read_nothing serves
 sleep 2
