@@ -255,6 +255,21 @@ static void visit_ended_well(struct feed_user *u, const struct visit *v)
     }
 }
 
+/* An administrator changes the file and the user database one after the other, and the last sweep
+ * may be older than both. So the file must name the user between two such answers of Dovecot. */
+static void visit_unknown_user(struct feed *f, struct feed_user *u, const struct visit *v)
+{
+    f->counters.unknown_users++;
+    user_gone(f, u);
+    u->seen_unknown = u->unknown == 0 ? u->seen : u->seen_unknown;
+    u->patient_until_ms = now_ms(f) + turn_patience_ms(++u->unknown);
+    log_warn("event=feed.user_unknown user=%s why=\"%s\"", u->name, v->why);
+    if (f->config.users_file[0] != '\0' && u->unnamed == 0 && u->seen != u->seen_unknown) {
+        problem_raise(&f->problems, PROBLEM_USER_UNKNOWN, u->name, clock_wall_ms(&clock_system),
+                      &(struct problem_facts){0});
+    }
+}
+
 static void by_end(struct feed *f, struct feed_user *u, const struct visit *v)
 {
     if (u->unassigned && v->end != VISIT_UNASSIGNED &&
@@ -298,14 +313,7 @@ static void by_end(struct feed *f, struct feed_user *u, const struct visit *v)
             visit_unassigned(f, u, v);
             break;
         case VISIT_UNKNOWN_USER:
-            f->counters.unknown_users++;
-            user_gone(f, u);
-            u->patient_until_ms = now_ms(f) + turn_patience_ms(++u->unknown);
-            log_warn("event=feed.user_unknown user=%s why=\"%s\"", u->name, v->why);
-            if (f->config.users_file[0] != '\0' && u->unnamed == 0) {
-                problem_raise(&f->problems, PROBLEM_USER_UNKNOWN, u->name,
-                              clock_wall_ms(&clock_system), &(struct problem_facts){0});
-            }
+            visit_unknown_user(f, u, v);
             break;
         case VISIT_SLOW:
             f->counters.slow++;

@@ -95,6 +95,7 @@ struct feed_user {
     uint64_t pending_since_ms; /* of the oldest change not reported yet; 0: none */
     unsigned failures;         /* in a row */
     unsigned unknown;          /* visits in a row for which Dovecot had no such user */
+    uint32_t seen_unknown;     /* `seen` after the first of these */
     /* After a failure. A person's touch and signs of recovery (sweep.h) end it earlier. */
     uint64_t patient_until_ms;
     unsigned left_over_n;      /* visits in a row that got no further with a mailbox */
