@@ -236,11 +236,12 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
     wait_until(s, u, u->rest_until_ms, now_ms);
     bool reads =
         r->repair.kind != REPAIR_NONE || (r->began && u->failures == SCHEDULE_READ_FAILURES);
-    /* The copy may only be the first to notice that the user was deleted. A visit finds that. */
-    bool may_be_gone = r->end == MAIL_END_NO_USER && u->looked_ms < u->failed_ms;
-    bool lasts = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u) && !may_be_gone;
+    /* The run may only have come before the visit that reports a deleted or a new user. */
+    bool early =
+        (r->end == MAIL_END_NO_USER || r->end == MAIL_END_NO_HOME) && u->looked_ms < u->failed_ms;
+    bool lasts = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u) && !early;
     struct schedule_step step = {.read = reads && r->end == MAIL_END_FAILED,
-                                 .look = may_be_gone,
+                                 .look = early,
                                  .problem = lasts ? PROBLEM_BEGINS : PROBLEM_STAYS,
                                  .cause = r->end};
     if (r->repair.kind != REPAIR_NONE && r->end == MAIL_END_FAILED &&

@@ -105,7 +105,7 @@ static void changes_during_a_run_lead_to_one_more(void)
     CHECK(next_run() == NULL);
 }
 
-static void a_user_whom_the_copy_lacks_is_a_problem_only_if_the_home_has_it(void)
+static void check_that_a_problem_waits_for_a_visit(enum mail_end end)
 {
     begin();
     mark(anna, COPY_CHANGED);
@@ -115,11 +115,17 @@ static void a_user_whom_the_copy_lacks_is_a_problem_only_if_the_home_has_it(void
             schedule_looked(&s, anna, now_ms, false, now_ms);
         }
         CHECK(next_run() == anna);
-        struct schedule_step step = end_run(anna, MAIL_END_NO_USER, false);
+        struct schedule_step step = end_run(anna, end, false);
         CHECK_EQ(step.problem, looked ? PROBLEM_BEGINS : PROBLEM_STAYS);
         CHECK_EQ(step.look, !looked);
         pass(SCHEDULE_PATIENCE_MAX_MS);
     }
+}
+
+static void a_deleted_or_new_user_is_a_problem_only_after_a_visit(void)
+{
+    check_that_a_problem_waits_for_a_visit(MAIL_END_NO_USER);
+    check_that_a_problem_waits_for_a_visit(MAIL_END_NO_HOME);
 }
 
 static void long_runs_take_a_quarter_of_the_lanes(void)
@@ -365,7 +371,7 @@ CHECK_MAIN
     RUN(changes_during_a_run_lead_to_one_more);
     RUN(long_runs_take_a_quarter_of_the_lanes);
     RUN(a_user_counts_as_copied_only_while_no_change_waits);
-    RUN(a_user_whom_the_copy_lacks_is_a_problem_only_if_the_home_has_it);
+    RUN(a_deleted_or_new_user_is_a_problem_only_after_a_visit);
     RUN(flags_wait_and_new_mail_goes_first);
     RUN(first_copies_have_one_lane_and_never_all);
     RUN(a_user_rests_after_a_long_run);
