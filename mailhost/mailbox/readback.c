@@ -287,6 +287,12 @@ static void on_read(struct dsync *d)
         return;
     }
     memcpy(&l->reading, d->state.data, sizeof(l->reading));
+    /* A work folder gets the GUID of a mailbox before it takes its place, and that step may fail.
+     * Its sound messages would make the repair believe that the mailbox has them. */
+    if (strstr(l->reading.mailbox, WORK_FOLDER) != NULL) {
+        batch_over(l, "a repair has not put the mailbox in its place yet");
+        return;
+    }
     for (const struct read_message *x = l->reading.messages; x < l->reading.messages + l->reading.n;
          x++) {
         found |=

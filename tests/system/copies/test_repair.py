@@ -162,6 +162,32 @@ def test_a_fire_after_a_refill_costs_no_moved_message(sites, beijing, shanghai, 
     assert_all_is_well(sites, ledger)
 
 
+@pytest.mark.seconds(40)
+def test_a_swap_that_fails_half_way_is_finished_later(sites, beijing, shanghai, cluster, ledger,
+                                                      anna, full):
+    anna.gets_files(at=beijing, count=5)
+    repairs.start(sites, ANNA, full, format="maildir", feed={"copy.scrub_interval": "6s"})
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
+    for file in shanghai.dovecot.message_files(ANNA):
+        file.write_bytes(b"")
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=5)
+
+    # NFS leaves such a file behind. Dovecot ignores it, but the directory is not empty.
+    obstacle = shanghai.dovecot.home(ANNA) / "Maildir/cur/.nfs0001"
+    obstacle.touch()
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: "Directory not empty" in shanghai.feed.log())
+    for site in sites:
+        site.feed.crash()
+        site.feed.start()
+    eventually(lambda: "Directory not empty" in cluster.screen("status"))
+    assert cluster.copy_status("beijing")["messages_left"] == 5
+
+    obstacle.unlink()
+    assert_all_is_well(sites, ledger)
+
+
 @pytest.mark.seconds(25)
 def test_seed_completes_an_old_image_and_changes_nothing_at_home(sites, beijing, shanghai, cluster,
                                                                  ledger, lab, anna, full):

@@ -15,10 +15,9 @@ RUNS = [0, *(pytest.param(run, marks=pytest.mark.full_only) for run in (1, 2, 3)
 WORK_FOLDER = "mailquorum-work-"
 
 
-def start(sites, user, full, **more):
-    # A killed feed waits for its old lease.
-    sites.start(user, nodes=FIVE_NODES if full else THREE_NODES, feed={"feed.lease_ttl": "2s"},
-                **more)
+def start(sites, user, full, feed=None, **more):
+    feed = {"feed.lease_ttl": "2s", **(feed or {})}  # a killed feed waits for its old lease
+    sites.start(user, nodes=FIVE_NODES if full else THREE_NODES, feed=feed, **more)
 
 
 def listing(site, user, fields):
