@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/log_line.h"
 #include "node/events.h"
 #include "proto/net/loop.h"
@@ -126,13 +127,10 @@ bool audit_allowance_take(struct audit_allowance *s, uint64_t now_ms, unsigned l
 }
 
 static struct audit_allowance *allowance_of(struct audit_allowance allowances[AUDIT_ALLOWANCES],
-                                            const struct tls_identity *i)
+                                            const struct tls_identity *i, const char *what)
 {
-    uint32_t h = (uint32_t)i->kind;
-    for (const char *c = i->name; *c != '\0'; c++) {
-        h = h * 31 + (uint8_t)*c;
-    }
-    return &allowances[h % AUDIT_ALLOWANCES];
+    uint64_t h = hash_bytes(HASH_START + i->kind, i->name, strlen(i->name));
+    return &allowances[hash_bytes(h, what, strcspn(what, ": ")) % AUDIT_ALLOWANCES];
 }
 
 /* ---- the line ---- */
@@ -141,7 +139,7 @@ void audit_changed(struct audit *a, const struct tls_identity *who, const char *
                    const char *what, const char *outcome)
 {
     unsigned omitted;
-    if (!audit_allowance_take(allowance_of(a->changed, who), a->self->loop->now_ms,
+    if (!audit_allowance_take(allowance_of(a->changed, who, what), a->self->loop->now_ms,
                               AUDIT_CHANGED_MAX, &omitted)) {
         return;
     }
@@ -161,7 +159,7 @@ void audit_refused(struct audit *a, const struct tls_identity *who, const char *
                    const char *what, enum status status)
 {
     unsigned omitted;
-    if (audit_allowance_take(allowance_of(a->refused, who), a->self->loop->now_ms,
+    if (audit_allowance_take(allowance_of(a->refused, who, ""), a->self->loop->now_ms,
                              AUDIT_REFUSED_MAX, &omitted)) {
         log_warn(
             "event=request.refused message=MQ-REQUEST-DENIED identity=%s/%s serial=%s "

@@ -7,7 +7,8 @@
  *     event=request.changed ... (the same) outcome=applied
  *
  * A flood does not fill the disk: each identity has a number of lines in ten seconds, and the next
- * line says how many were left out. The replicated log has every change in any case (mq-replay
+ * line says how many were left out. Each kind of change counts by itself, so that the repairs of
+ * many users do not hide a takeover. The replicated log has every change in any case (mq-replay
  * --commands). */
 #ifndef MQ_NODE_AUDIT_H
 #define MQ_NODE_AUDIT_H
@@ -15,7 +16,7 @@
 #include "base/sentence.h"
 #include "node/rights.h"
 
-#define AUDIT_ALLOWANCES  64u /* two identities share one if their hashes are equal */
+#define AUDIT_ALLOWANCES  64u /* two uses share one if their hashes are equal */
 #define AUDIT_WINDOW_MS   10000u
 #define AUDIT_REFUSED_MAX 5u    /* lines of an identity in a window */
 #define AUDIT_CHANGED_MAX 1000u /* somebody may import a list of users */

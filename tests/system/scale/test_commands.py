@@ -126,7 +126,7 @@ def test_commands_make_no_request_for_each_user_in_a_row(cluster, link, full):
         assert [(row["home"], row["next"]) for row in homes] == [("beijing", "shanghai")] * users
         assert ask("copy status")["repairs"] == []
         moves = cluster.nodes["sh1"].log().count('request="home_move')
-        assert not full or moves == len(SHARDS)
+        assert moves == len(SHARDS) if full else moves > 0
 
         ask(f"home set --store beijing --to beijing {CONFIRM}")
         repair = ask("repair shanghai --confirm shanghai --reason test")
