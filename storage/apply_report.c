@@ -726,11 +726,17 @@ static bool gave_way(struct apply *a, const struct page *p)
            owner.home.repair == REPAIR_RESTORE && owner.home.store == p->store;
 }
 
+/* A repair leaves such a mailbox if its swap fails. A refusal would keep the old marks. */
+static bool is_given_up(const struct page *p)
+{
+    return p->lead == LEAD_FOLLOWS && other_uidvalidity(p) && p->full && p->first <= 1 &&
+           p->c->last && p->c->n_messages == 0;
+}
+
 static enum status delete_mailbox(struct apply *a, struct page *p)
 {
     if (p->cursor != NULL) { /* else it is gone already, or never was there */
         bool hold = p->hold || (p->m->held_ms > 0 && !gave_way(a, p));
-        find_home(a, p);
         if (p->m->lead_slot == p->cursor->slot && !p->new_home &&
             (p->home == 0 || p->home == p->store)) {
             struct deleted lost = apply_deleted_mailbox(a, p->m, p->cursor);
@@ -764,13 +770,13 @@ enum status apply_report(struct apply *a, const Mq__Report *c)
     struct store_sums before;
     apply_sums_take(p->m, &before);
     p->hold = c->hold;
-    if (c->deleted) {
+    find_home(a, p);
+    p->lead = apply_lead(a, p->m, p->cursor, p->store, p->home);
+    if (c->deleted || is_given_up(p)) {
         s = delete_mailbox(a, p);
         apply_sums_settle(a, &before, p->m);
         return s;
     }
-    find_home(a, p);
-    p->lead = apply_lead(a, p->m, p->cursor, p->store, p->home);
     p->leads = p->lead == LEAD_OWN || (p->lead != LEAD_FOLLOWS && p->first <= 1);
     s = p->stranger ? apply_refuse(a, REFUSAL_STORE_STRANGER) : check_page(a, p);
     s = s == OK ? check_sequence(a, p) : s;

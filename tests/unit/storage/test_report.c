@@ -234,6 +234,7 @@ static void a_new_uidvalidity_becomes_visible_whole(void)
     struct token of_s = second_store(&r);
     p = report_new(&r, "ada", "t", 1, 0, 3);
     p->c.uidvalidity = 3;
+    report_message(p, 1, 1, 7);
     CHECK_EQ(report_run(&r, p), STATUS_CONFLICT);
     r.lease = of_s;
     p = report_new(&r, "ada", "s", 1, 0, 3);
@@ -263,6 +264,7 @@ static void a_new_uidvalidity_becomes_visible_whole(void)
     CHECK_OK(rig_lease(&r, "ada", "t", "feed", 600000));
     p = report_new(&r, "ada", "t", 1, 0, 3);
     p->c.uidvalidity = 1;
+    report_message(p, 1, 1, 7);
     CHECK_EQ(report_run(&r, p), STATUS_CONFLICT);
     rig_check_digest(&r);
     rig_close(&r);

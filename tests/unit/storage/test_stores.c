@@ -40,6 +40,34 @@ static void the_record_follows_the_store_at_home_whoever_reports_first(void)
     rig_close(&r);
 }
 
+static void a_copy_that_is_empty_under_another_uidvalidity_has_lost_the_mailbox(void)
+{
+    struct rig r;
+    enum status s;
+    rig_open(&r, 1);
+    owner_at(&r, "ada", "beijing");
+    CHECK_OK(lease_at(&r, "ada", "home", "beijing"));
+    CHECK_OK(report_one(&r, "home", 0, 5, 1, 2));
+    CHECK_OK(lease_at(&r, "ada", "copy", "shanghai"));
+    CHECK_OK(report_one(&r, "copy", 0, 900, 1, 2));
+    for (int messages = 1; messages >= 0; messages--) {
+        struct report *p = report_new(&r, "ada", "copy", 1, 0, 901);
+        p->c.uidvalidity += 1;
+        if (messages > 0) {
+            report_message(p, 1, 2, 100);
+        }
+        CHECK_EQ(report_run(&r, p), messages > 0 ? STATUS_CONFLICT : OK);
+        ticks_until_done(&r);
+        Mq__QueryResult *result = rig_messages(&r, "ada", 1, 0, 0, &s);
+        CHECK_OK(s);
+        CHECK_EQ(result->n_messages, 1);
+        CHECK_EQ(result->messages[0]->n_stores, 1 + messages);
+        mq__query_result__free_unpacked(result, NULL);
+    }
+    rig_check_digest(&r);
+    rig_close(&r);
+}
+
 static void without_a_home_a_store_inherits_from_a_silent_one_until_that_speaks(void)
 {
     struct rig r;
@@ -501,6 +529,7 @@ CHECK_MAIN
 {
     RUN(a_host_sees_the_mailboxes_that_its_store_has_reported_and_no_others);
     RUN(the_record_follows_the_store_at_home_whoever_reports_first);
+    RUN(a_copy_that_is_empty_under_another_uidvalidity_has_lost_the_mailbox);
     RUN(without_a_home_a_store_inherits_from_a_silent_one_until_that_speaks);
     RUN(a_position_never_says_more_than_either_clock_allows_and_never_falls);
     RUN(a_store_keeps_the_site_it_was_first_reported_from);
