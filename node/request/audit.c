@@ -67,7 +67,9 @@ void audit_describe(const ProtobufCMessage *m, struct sentence *s)
         return;
     }
     const ProtobufCMessage *body = *(ProtobufCMessage *const *)field_at(m, f);
-    sentence_add(s, "%s", f->name);
+    bool repairs = body->descriptor == &mq__home_set__descriptor &&
+                   ((const Mq__HomeSet *)(const void *)body)->repair != 0;
+    sentence_add(s, "%s", repairs ? "repair" : f->name);
     if (body->descriptor == &mq__dict_transaction__descriptor) {
         const Mq__DictTransaction *t = (const Mq__DictTransaction *)(const void *)body;
         body = t->n_ops > 0 ? &t->ops[0]->base : body;
