@@ -267,7 +267,8 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
 static void prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
     if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL || o->task == DSYNC_RESTORE ||
-        o->task == DSYNC_REFILL || (o->task >= DSYNC_LEND && o->task < DSYNC_FLAGS)) {
+        strstr(o->mailbox.name, WORK_REFILL) != NULL || o->task == DSYNC_REFILL ||
+        (o->task >= DSYNC_LEND && o->task < DSYNC_FLAGS)) {
         (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
     }
     if (o->tidy >= TIDY_PROBE) {
@@ -315,7 +316,8 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_WHY:
             return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
-            return work_folder_raise(s, o, o->mailbox.name);
+            return work_folder_raise(s, o, o->mailbox.name) &&
+                   work_folder_salvage(s, o->mailbox.name);
         case DSYNC_PROBE:
             return work_folder_probe(s, o);
         case DSYNC_LEND:

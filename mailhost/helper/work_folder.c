@@ -254,7 +254,8 @@ bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o)
         return true;
     }
     if (strcmp(guid.text, hex(&o->mailbox.guid).text) == 0 && /* a swap has failed half way */
-        count_of(s, "uidvalidity", staged.text) == o->mailbox.uidvalidity) {
+        count_of(s, "uidvalidity", staged.text) == o->mailbox.uidvalidity &&
+        count_of(s, "messages", staged.text) > 0) {
         return RUN(s, "mailbox update", "--mailbox-guid", hex(&o->mailbox.staged).text, "--",
                    staged.text);
     }
@@ -402,6 +403,35 @@ static bool drop_doubles(struct doveadm_server *s, const char *staged, const cha
     buffer_deinit(&restored);
     buffer_deinit(&own);
     return done && (d.n == 0 || drop_equal(s, &d));
+}
+
+/* dsync does not copy a work folder, and a later repair would remove this one. */
+bool work_folder_salvage(struct doveadm_server *s, const char *name)
+{
+    struct folder_name mailbox;
+    struct uuid guid;
+    if (strstr(name, WORK_REFILL) == NULL) {
+        return true;
+    }
+    if (!uuid_parse(status_of(s, "guid", name).text, &guid) ||
+        !work_folder_find(s, &guid, &mailbox)) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "cannot look at the folder %s", name);
+    }
+    if (strcmp(mailbox.text, name) == 0) {
+        return true;
+    }
+    /* Two folders with one GUID cannot be compared. After a failure the next try needs it again. */
+    struct uuid other = guid;
+    other.bytes[0] ^= 1;
+    bool moved = RUN(s, "mailbox update", "--mailbox-guid", hex(&other).text, "--", name) &&
+                 drop_doubles(s, mailbox.text, name) &&
+                 RUN(s, "move", "--", mailbox.text, "mailbox-guid", hex(&other).text, "all");
+    if (!moved) {
+        (void)RUN(s, "mailbox update", "--mailbox-guid", hex(&guid).text, "--", name);
+        return false;
+    }
+    (void)RUN(s, "mailbox delete", "-e", "--", name);
+    return true;
 }
 
 static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, const char *staged,

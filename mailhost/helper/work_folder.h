@@ -42,6 +42,9 @@ bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o);
 bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
                       bool (*give_up)(struct doveadm_server *s, const struct dsync_order *o,
                                       const char *uids));
+/* At a new home: if `name` is the WORK_REFILL of a swap that has failed half way, the mailbox gets
+ * those of its messages that it lacks. Any other folder stays as it is. */
+bool work_folder_salvage(struct doveadm_server *s, const char *name);
 /* At home: gets a lost mailbox back with its UIDs. pull() fetches the mailbox with this GUID from
  * the copy. It fills a work folder, where no delivery can take a UID. The mail that has come
  * meanwhile is added, and then the folder gets its name. An INBOX ends with DSYNC_MORE once. */

@@ -162,30 +162,46 @@ def test_a_fire_after_a_refill_costs_no_moved_message(sites, beijing, shanghai, 
     assert_all_is_well(sites, ledger)
 
 
-@pytest.mark.seconds(40)
-def test_a_swap_that_fails_half_way_is_finished_later(sites, beijing, shanghai, cluster, ledger,
-                                                      anna, full):
-    anna.gets_files(at=beijing, count=5)
+def begin_a_swap_that_fails(sites, anna, full):
+    """One of five messages is damaged at the copy. Returns the file that is in the way."""
+    anna.gets_files(at=sites.beijing, count=5)
     repairs.start(sites, ANNA, full, format="maildir", feed={"copy.scrub_interval": "6s"})
     sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)
-    for file in shanghai.dovecot.message_files(ANNA):
-        file.write_bytes(b"")
-    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=5)
+    eventually(sites.cluster.says_all_mail_is_twice)
+    sites.shanghai.dovecot.message_files(ANNA)[2].write_bytes(b"")
+    eventually(lambda: sites.cluster.copy_status("beijing")["messages_left"], equals=1)
 
     # NFS leaves such a file behind. Dovecot ignores it, but the directory is not empty.
-    obstacle = shanghai.dovecot.home(ANNA) / "Maildir/cur/.nfs0001"
+    obstacle = sites.shanghai.dovecot.home(ANNA) / "Maildir/cur/.nfs0001"
     obstacle.touch()
-    cluster.change(f"repair {ANNA}", confirm=ANNA)
-    eventually(lambda: "Directory not empty" in shanghai.feed.log())
+    sites.cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: "Directory not empty" in sites.shanghai.feed.log())
+    return obstacle
+
+
+@pytest.mark.seconds(45)
+def test_a_swap_that_fails_half_way_is_finished_later(sites, cluster, ledger, anna, full):
+    obstacle = begin_a_swap_that_fails(sites, anna, full)
     for site in sites:
         site.feed.crash()
         site.feed.start()
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=5)
     eventually(lambda: "Directory not empty" in cluster.screen("status"))
-    assert cluster.copy_status("beijing")["messages_left"] == 5
 
     obstacle.unlink()
     assert_all_is_well(sites, ledger)
+
+
+@pytest.mark.seconds(30)
+def test_a_fire_after_a_failed_swap_leaves_no_mail_in_the_work_folder(sites, beijing, shanghai,
+                                                                      cluster, ledger, anna, full):
+    begin_a_swap_that_fails(sites, anna, full)
+    beijing.burn()
+    anna.gets_mail_by_lmtp(at=shanghai)
+    cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off burnt", confirm=ANNA)
+    eventually(lambda: cluster.ask(f"home show {ANNA}")["home"], equals="shanghai")
+    assert shanghai.dovecot.fetch(ANNA, "mailbox") == [("INBOX",)] * 6
+    assert ledger.lost(shanghai) == []
 
 
 @pytest.mark.seconds(25)
