@@ -7,6 +7,7 @@ import functools
 import grp
 import os
 import pwd
+import re
 import shlex
 import shutil
 import smtplib
@@ -101,8 +102,13 @@ class Dovecot(Process):
     def adm(self, line, input="", code=0):
         """Runs doveadm with the words of `line`, and returns its output."""
         __tracebackhide__ = True
-        return run(self.program("doveadm"), "-c", self.config_file, *shlex.split(line),
-                   input=input, code=code).stdout
+        creates = code == 0 and line.startswith("mailbox create")
+        done = run(self.program("doveadm"), "-c", self.config_file, *shlex.split(line),
+                   input=input, code=None if creates else code)
+        # If a feed opens a Maildir while doveadm makes it, doveadm says that it has existed.
+        assert not creates or done.returncode == 0 or re.fullmatch(
+            r"(.*Mailbox already exists\n)+", done.stderr), f"{line}: {done.stderr}"
+        return done.stdout
 
     def table(self, line, code=0):
         """Returns the rows that a doveadm command prints, as tuples."""
