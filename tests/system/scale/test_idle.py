@@ -44,13 +44,16 @@ def leader_of(cluster):
 def ms_without_leader(cluster):
     """The leader freezes. Its connections stay open, so only its silence shows the loss."""
     def elections():
-        """The log has the time of day in UTC."""
-        pattern = rf"(\d+):(\d+):([\d.]+) .*event=shard.leading .*name={SHARD} "
-        return {3600 * int(h) + 60 * int(m) + float(s) for node in cluster.nodes.values()
-                for h, m, s in re.findall(pattern, node.log())}
-    leader, before, began = leader_of(cluster), elections(), time.time()
+        """Returns term, time of day in UTC, and the name of the winner."""
+        pattern = rf"(\d+):(\d+):([\d.]+) .*event=shard.leading .*name={SHARD} term=(\d+)"
+        return {(int(term), 3600 * int(h) + 60 * int(m) + float(s), name)
+                for name, node in cluster.nodes.items()
+                for h, m, s, term in re.findall(pattern, node.log())}
+    before = elections()
+    # A node that has just thawed may tell clusterctl that it still leads. So the logs decide.
+    leader, began = cluster.nodes[max(before)[2]], time.time()
     leader.freeze()
-    seconds = min((at - began) % 86400 for at in eventually(lambda: elections() - before))
+    seconds = (min(eventually(lambda: elections() - before))[1] - began) % 86400
     leader.thaw()
     cluster.wait_until_whole()
     return 1000 * seconds
