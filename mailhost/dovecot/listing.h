@@ -4,7 +4,8 @@
  * The first line names the columns, and every later line is one mailbox: listing_input() calls
  * row() for each. Without a Username column (one user was asked for) `user` is empty. A line that
  * is too long or does not fit its columns is skipped and counted in `bad`: then the listing is not
- * complete. TOO_BIG: it has more than LISTING_ROWS_MAX rows. */
+ * complete. That includes a Maildir which another process is making, because its UIDVALIDITY is 0
+ * for a moment. TOO_BIG: the listing has more than LISTING_ROWS_MAX rows. */
 #ifndef MQ_MAILHOST_DOVECOT_LISTING_H
 #define MQ_MAILHOST_DOVECOT_LISTING_H
 

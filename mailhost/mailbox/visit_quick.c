@@ -56,7 +56,12 @@ static void read_boxes(struct visit *v, struct buffer *answer)
                                   .highestmodseq = number(&r, 4)};
         snprintf(row.name, sizeof(row.name), "%s", r.values[0]);
         v->resumes &= strstr(row.name, WORK_FOLDER) == NULL; /* a run removes what a crash left */
-        if (uuid_parse(r.values[5], &row.guid) && visit_maybe_own(v->world, v->user, row.name)) {
+        if (!uuid_parse(r.values[5], &row.guid) || !visit_maybe_own(v->world, v->user, row.name)) {
+            continue;
+        }
+        if (row.uidvalidity == 0) { /* see listing.h */
+            v->listing_status = STATUS_MALFORMED;
+        } else {
             visit_add_box(v, &row);
         }
     }
