@@ -50,6 +50,13 @@ static void on_listing(struct child *c, const uint8_t *data, size_t size)
     u->status = s != OK ? s : u->status;
 }
 
+/* A work folder gives its mail to a mailbox, which must have its new numbers by then. */
+static int work_folders_last(const void *a, const void *b)
+{
+    const struct takeover_box *x = a, *y = b;
+    return (strstr(x->name, WORK_FOLDER) != NULL) - (strstr(y->name, WORK_FOLDER) != NULL);
+}
+
 static void on_listed(struct child *c)
 {
     struct takeover_user *u = c->arg;
@@ -59,6 +66,9 @@ static void on_listed(struct child *c)
     }
     bool whole = doveadm_listing_whole(c) && u->lane->listing.bad == 0;
     listing_deinit(&u->lane->listing);
+    if (u->facts.listed > 0) {
+        qsort(u->boxes, u->facts.listed, sizeof(*u->boxes), work_folders_last);
+    }
     advance(u, u->status == OK && !whole ? STATUS_IO : u->status);
 }
 
@@ -160,7 +170,8 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
         [TAKEOVER_CLOSES] = "the file of the homes cannot be written",
         [TAKEOVER_LISTS] = "its mailboxes could not be listed",
         [TAKEOVER_ASKS] = "the record could not be read",
-        [TAKEOVER_RAISES] = "Dovecot has not raised the numbers of a mailbox",
+        [TAKEOVER_RAISES] =
+            "Dovecot has not raised the numbers of a mailbox, or emptied a work folder",
         [TAKEOVER_CONFIRMS] = "the cluster has not confirmed it"};
     struct takeover *t = u->takeover;
     bool no_copy = end == TAKEOVER_NO_COPY;

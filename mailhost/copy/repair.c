@@ -132,9 +132,10 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
         has_work(s, p, m, home, copy)) {
         s->mailbox = describe(m, copy);
         /* A refill goes on after a failure, but not in the folder of an earlier order. */
-        XXH128_hash_t staged =
-            XXH3_128bits_withSeed(m->guid.data, m->guid.len, p->ordered_ms + m->uidvalidity);
-        memcpy(s->mailbox.staged.bytes, &staged, sizeof(s->mailbox.staged));
+        XXH64_hash_t order =
+            XXH3_64bits_withSeed(m->guid.data, m->guid.len, p->ordered_ms + m->uidvalidity);
+        s->mailbox.staged = s->mailbox.guid;
+        memcpy(s->mailbox.staged.bytes + STAGED_SHARED_BYTES, &order, sizeof(order));
         s->reported_uidnext = home == NULL || home->in_progress ? 0 : home->uidnext;
         s->copy_uidnext = copy == NULL || copy->in_progress ? 0 : copy->uidnext;
         s->copy_holds = copy == NULL || m->held_messages == 0

@@ -402,7 +402,10 @@ enum status dsync_start_raise(struct dsync *d, const char *user, const char *mai
 {
     struct dsync_mailbox m = {.uidnext = uidnext, .modseq = modseq};
     size_t n = (size_t)snprintf(m.name, sizeof(m.name), "%s", mailbox);
-    return n >= sizeof(m.name) ? STATUS_TOO_BIG : dsync_start(d, DSYNC_RAISE, user, &m, NULL);
+    const char *work = strstr(mailbox, WORK_REFILL);
+    enum dsync_task task =
+        work != NULL && strcmp(work, WORK_REFILL) == 0 ? DSYNC_SALVAGE : DSYNC_RAISE;
+    return n >= sizeof(m.name) ? STATUS_TOO_BIG : dsync_start(d, task, user, &m, NULL);
 }
 
 void dsync_prepare(struct dsync *d)

@@ -83,7 +83,8 @@ enum status dsync_start(struct dsync *d, enum dsync_task task, const char *user,
 /* DSYNC_HOME. state: that of the last run, if it ended with DSYNC_OK, or empty. One of more than
  * DSYNC_STATE_MAX bytes is not used. INVALID, BUSY and CLOSED as dsync_start(). */
 enum status dsync_start_home(struct dsync *d, const char *user, struct bytes state);
-/* DSYNC_RAISE. INVALID, BUSY and CLOSED as dsync_start(). TOO_BIG: the name is too long. */
+/* DSYNC_RAISE, or DSYNC_SALVAGE for a WORK_REFILL. INVALID, BUSY and CLOSED as dsync_start().
+ * TOO_BIG: the name is too long. */
 enum status dsync_start_raise(struct dsync *d, const char *user, const char *mailbox,
                               uint32_t uidnext, uint64_t modseq);
 /* Between two runs: Dovecot starts its process now, so that the next run need not wait for it. */

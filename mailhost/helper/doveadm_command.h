@@ -22,6 +22,7 @@
 /* Folders with this in their names are ours (work_folder.h). They are never reported. */
 #define WORK_FOLDER  "mailquorum-work-"
 #define WORK_REJOIN  WORK_FOLDER "rejoin"  /* stranded mail on its way (mailhost/copy/stranded.h) */
+#define WORK_REFILL  WORK_FOLDER "refill"  /* a mailbox of the copy, while it is copied again */
 #define WORK_MESSAGE WORK_FOLDER "message" /* has the probe message (probe_message.h) */
 /* The hidden namespace with deleted mail (mailhost/dovecot/own_file.h). It is never reported or
  * copied. Dovecot lets no client make a folder with such a name. */

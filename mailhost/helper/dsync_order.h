@@ -42,6 +42,7 @@ enum dsync_task {
     DSYNC_REPLACE,
     DSYNC_REPLACE_DAMAGED,
     DSYNC_SWAP,
+    DSYNC_SALVAGE,
     DSYNC_PRUNE,        /* the messages go to the kept mail (kept.h) */
     DSYNC_PRUNE_FOLDER, /* the same, and then the mailbox goes if it is empty */
     /* No runs (undelete.h): */
@@ -55,6 +56,10 @@ enum dsync_task {
 
 /* Work folders that may be left over, and go before the task. */
 enum dsync_tidy { TIDY_NOTHING, TIDY_PROBE, TIDY_REJOIN, TIDY_ALL };
+
+/* `staged` begins with so many bytes of `guid`, so a takeover knows where its mail belongs. Dovecot
+ * fills these bytes with the time in nanoseconds. */
+#define STAGED_SHARED_BYTES 8u
 
 struct dsync_mailbox {
     struct uuid guid;

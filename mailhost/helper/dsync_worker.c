@@ -267,8 +267,7 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
 static void prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
     if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL || o->task == DSYNC_RESTORE ||
-        strstr(o->mailbox.name, WORK_REFILL) != NULL || o->task == DSYNC_REFILL ||
-        (o->task >= DSYNC_LEND && o->task < DSYNC_FLAGS)) {
+        o->task == DSYNC_REFILL || (o->task >= DSYNC_LEND && o->task < DSYNC_FLAGS)) {
         (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
     }
     if (o->tidy >= TIDY_PROBE) {
@@ -278,7 +277,7 @@ static void prepare(struct doveadm_server *s, const struct dsync_order *o)
         work_folder_remove(s, o, WORK_REJOIN);
     }
     if (o->tidy == TIDY_ALL) {
-        work_folder_remove(s, o, WORK_REFILL);
+        work_folder_remove_refills(s, o);
     }
 }
 
@@ -316,8 +315,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_WHY:
             return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
-            return work_folder_raise(s, o, o->mailbox.name) &&
-                   work_folder_salvage(s, o->mailbox.name);
+            return work_folder_raise(s, o, o->mailbox.name);
         case DSYNC_PROBE:
             return work_folder_probe(s, o);
         case DSYNC_LEND:
@@ -329,6 +327,8 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
             return kept_replace(s, o, text);
         case DSYNC_SWAP:
             return work_folder_swap(s, o, text, kept_replace);
+        case DSYNC_SALVAGE:
+            return work_folder_salvage(s, o->mailbox.name);
         case DSYNC_FLAGS:
             return replace_flags(s, &o->mailbox, text);
         case DSYNC_READ:

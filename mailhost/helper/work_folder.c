@@ -105,13 +105,13 @@ static uint64_t count_of(struct doveadm_server *s, const char *field, const char
 /* A file that is listed as a folder makes the command fail, but it still prints all others. After a
  * crash an empty work folder may have the GUID of the mailbox that it has become. */
 static bool find_among(struct doveadm_server *s, const char *const *listing,
-                       const struct uuid *guid, struct folder_name *out)
+                       const struct uuid *guid, size_t guid_bytes, struct folder_name *out)
 {
     const char *name, *its;
     bool answered = doveadm_server_run(s, listing);
     while ((name = doveadm_server_value(s)) != NULL && (its = doveadm_server_value(s)) != NULL) {
         answered = true;
-        if (strcmp(its, hex(guid).text) == 0 &&
+        if (strncmp(its, hex(guid).text, 2 * guid_bytes) == 0 &&
             (out->text[0] == '\0' || strstr(name, WORK_FOLDER) == NULL)) {
             *out = joined(name, "");
         }
@@ -119,13 +119,21 @@ static bool find_among(struct doveadm_server *s, const char *const *listing,
     return answered;
 }
 
-bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct folder_name *out)
+/* Compares only the first bytes of the GUID. */
+static bool find(struct doveadm_server *s, const struct uuid *guid, size_t guid_bytes,
+                 struct folder_name *out)
 {
     char prefix[SETTING_ITEM_MAX];
     out->text[0] = '\0';
-    return find_among(s, WORDS("mailbox status", "guid", "*", "*"), guid, out) &&
+    return find_among(s, WORDS("mailbox status", "guid", "*", "*"), guid, guid_bytes, out) &&
            (!feed_config_public(s->config, s->user, prefix) ||
-            find_among(s, WORDS("mailbox status", "guid", joined(prefix, "*").text), guid, out));
+            find_among(s, WORDS("mailbox status", "guid", joined(prefix, "*").text), guid,
+                       guid_bytes, out));
+}
+
+bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct folder_name *out)
+{
+    return find(s, guid, sizeof(*guid), out);
 }
 
 /* ---- single steps ---- */
@@ -142,6 +150,16 @@ static void remove_named(struct doveadm_server *s, struct folder_name name)
 void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder)
 {
     remove_named(s, work_folder_name(o, folder));
+}
+
+void work_folder_remove_refills(struct doveadm_server *s, const struct dsync_order *o)
+{
+    struct setting_list more;
+    work_folder_remove(s, o, WORK_REFILL);
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; i < more.n; i++) {
+        remove_named(s, joined(more.items[i], WORK_REFILL));
+    }
 }
 
 /* A work folder gets another GUID if somebody opens it while Dovecot makes it. It may exist. */
@@ -405,30 +423,54 @@ static bool drop_doubles(struct doveadm_server *s, const char *staged, const cha
     return done && (d.n == 0 || drop_equal(s, &d));
 }
 
+static bool move_what_it_lacks(struct doveadm_server *s, const char *mailbox, const char *staged,
+                               struct uuid guid)
+{
+    /* Two folders with one GUID cannot be compared. The next try still finds the mailbox. */
+    guid.bytes[STAGED_SHARED_BYTES] ^=
+        strcmp(status_of(s, "guid", mailbox).text, hex(&guid).text) == 0;
+    return RUN(s, "mailbox update", "--mailbox-guid", hex(&guid).text, "--", staged) &&
+           drop_doubles(s, mailbox, staged) &&
+           RUN(s, "move", "--", mailbox, "mailbox-guid", hex(&guid).text, "all");
+}
+
+/* replace() may have moved the folders below the mailbox to this one. */
+static bool is_empty(struct doveadm_server *s, const char *staged)
+{
+    return strcmp(status_of(s, "messages", staged).text, "0") == 0 &&
+           RUN(s, "mailbox list", "--", joined(staged, "*").text) &&
+           doveadm_server_value(s) != NULL && doveadm_server_value(s) == NULL;
+}
+
+/* The old home may bring the mailbox back, so this folder needs a GUID that is not like its own. */
+static bool make_ordinary(struct doveadm_server *s, const char *staged, struct uuid guid)
+{
+    struct folder_name name;
+    XXH128_hash_t other = XXH3_128bits(&guid, sizeof(guid));
+    memcpy(&guid, &other, sizeof(guid));
+    text_format(name.text, sizeof(name.text), "%.*sRecovered-%.8s",
+                (int)(strstr(staged, WORK_REFILL) - staged), staged, hex(&guid).text);
+    return RUN(s, "mailbox update", "--mailbox-guid", hex(&guid).text, "--", staged) &&
+           RUN(s, "mailbox subscribe", "--", name.text) &&
+           RUN(s, "mailbox rename", "--", staged, name.text);
+}
+
 /* dsync does not copy a work folder, and a later repair would remove this one. */
 bool work_folder_salvage(struct doveadm_server *s, const char *name)
 {
     struct folder_name mailbox;
     struct uuid guid;
-    if (strstr(name, WORK_REFILL) == NULL) {
-        return true;
-    }
-    if (!uuid_parse(status_of(s, "guid", name).text, &guid) ||
-        !work_folder_find(s, &guid, &mailbox)) {
+    if (strstr(name, WORK_REFILL) == NULL || !uuid_parse(status_of(s, "guid", name).text, &guid) ||
+        !find(s, &guid, STAGED_SHARED_BYTES, &mailbox)) {
         return doveadm_server_fail(s, DSYNC_FAILED, "cannot look at the folder %s", name);
     }
-    if (strcmp(mailbox.text, name) == 0) {
-        return true;
-    }
-    /* Two folders with one GUID cannot be compared. After a failure the next try needs it again. */
-    struct uuid other = guid;
-    other.bytes[0] ^= 1;
-    bool moved = RUN(s, "mailbox update", "--mailbox-guid", hex(&other).text, "--", name) &&
-                 drop_doubles(s, mailbox.text, name) &&
-                 RUN(s, "move", "--", mailbox.text, "mailbox-guid", hex(&other).text, "all");
-    if (!moved) {
-        (void)RUN(s, "mailbox update", "--mailbox-guid", hex(&guid).text, "--", name);
+    /* One damaged message can make each try fail. The user must get a home in spite of that. */
+    if (mailbox.text[0] != '\0' && strstr(mailbox.text, WORK_FOLDER) == NULL &&
+        !move_what_it_lacks(s, mailbox.text, name, guid) && s->lost) {
         return false;
+    }
+    if (!is_empty(s, name)) {
+        return make_ordinary(s, name, guid);
     }
     (void)RUN(s, "mailbox delete", "-e", "--", name);
     return true;

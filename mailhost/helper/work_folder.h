@@ -12,8 +12,7 @@
 
 #include "mailhost/helper/doveadm_server.h"
 
-#define WORK_REFILL WORK_FOLDER "refill" /* a mailbox of the copy, while it is copied again */
-#define WORK_PROBE  WORK_FOLDER "probe"  /* empty; if the copy sees it, both are one storage */
+#define WORK_PROBE WORK_FOLDER "probe" /* empty; if the copy sees it, both are one storage */
 
 struct folder_name {
     char text[2 * DSYNC_MAILBOX_MAX];
@@ -25,6 +24,8 @@ struct folder_name work_folder_name(const struct dsync_order *o, const char *fol
 struct folder_name work_folder_own(const struct folder_names *names, const char *folder);
 /* With its messages. It need not exist. */
 void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder);
+/* The same for the WORK_REFILL of each namespace. */
+void work_folder_remove_refills(struct doveadm_server *s, const struct dsync_order *o);
 /* The name of the user's mailbox with this GUID; empty: there is none. */
 bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct folder_name *out);
 bool work_folder_probe(struct doveadm_server *s, const struct dsync_order *o);
@@ -42,8 +43,8 @@ bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o);
 bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
                       bool (*give_up)(struct doveadm_server *s, const struct dsync_order *o,
                                       const char *uids));
-/* At a new home: if `name` is the WORK_REFILL of a swap that has failed half way, the mailbox gets
- * those of its messages that it lacks. Any other folder stays as it is. */
+/* At a new home: the mailbox for which this WORK_REFILL was filled gets the messages that it lacks.
+ * If anything is left, the folder gets the name Recovered-NUMBER. */
 bool work_folder_salvage(struct doveadm_server *s, const char *name);
 /* At home: gets a lost mailbox back with its UIDs. pull() fetches the mailbox with this GUID from
  * the copy. It fills a work folder, where no delivery can take a UID. The mail that has come

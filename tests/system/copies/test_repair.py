@@ -2,6 +2,7 @@
 import pytest
 
 from lib import repairs
+from lib.cluster import THREE_NODES
 from lib.dovecot import with_attributes
 from lib.lab import run as run_program
 from lib.repairs import crash_feed_at_work, listing, mail_keeps_coming
@@ -202,6 +203,38 @@ def test_a_fire_after_a_failed_swap_leaves_no_mail_in_the_work_folder(sites, bei
     eventually(lambda: cluster.ask(f"home show {ANNA}")["home"], equals="shanghai")
     assert shanghai.dovecot.fetch(ANNA, "mailbox") == [("INBOX",)] * 6
     assert ledger.lost(shanghai) == []
+
+
+@pytest.mark.seconds(20)
+def test_a_takeover_finds_the_mail_at_each_step_of_a_refill(sites, beijing, shanghai, cluster,
+                                                            ledger, seed, run):
+    """The folders are made by hand, as a kill of the helper leaves them."""
+    work, copy = "mailquorum-work-refill", shanghai.dovecot
+    users = filling, _, deleted = [f"{name}@beijing.test" for name in ("ann", "bo", "cy")]
+    sites.choose_stores(run, seed)
+    sites.start(*users, nodes=THREE_NODES)
+    for user in users:
+        ledger.client(user).gets_mail_by_lmtp(at=beijing)
+        beijing.dovecot.adm(f"mailbox create -u {user} Work")
+        ledger.client(user).appends(at=beijing, count=4, folder="Work")
+    sites.wait_until_equal(*users)
+    eventually(cluster.says_all_mail_is_twice)
+    beijing.burn()
+
+    for user in users:
+        staged = copy.table(f"mailbox status -u {user} guid Work")[0][1][:16] + "5" * 16
+        copy.adm(f"mailbox create -u {user} -g {staged} {work}")
+        copy.adm(f"copy -u {user} {work} mailbox Work all")
+        copy.adm(f"expunge -u {user} mailbox Work {'uid 2' if user == filling else 'all'}")
+        if user == deleted:
+            copy.adm(f"mailbox delete -u {user} Work")
+
+        cluster.change(f"home set {user} --to shanghai --old-host-is-off burnt", confirm=user)
+        eventually(lambda: cluster.ask(f"home show {user}")["home"], equals="shanghai")
+        folder = copy.adm(f"mailbox list -u {user} -s Rec*").strip() if user == deleted else "Work"
+        assert copy.fetch(user, "mailbox") == [("INBOX",)] + [(folder,)] * 4
+        # The old home may have given out the next UIDs.
+        assert copy.fetch(user, "uid", "mailbox Work* uid 5:100000") == []
 
 
 @pytest.mark.seconds(25)
