@@ -152,8 +152,8 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
     beijing.feed.start()
     eventually(lambda: cluster.ask(f"home show {ANNA}")["messages_held"], equals=2)
     undelete(cluster, f"{ANNA} --since 1h")
-    eventually(lambda: ledger.lost(beijing), equals=[])
-    assert ledger.doubled(beijing) == ledger.lost(shanghai) == []
+    eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+    assert ledger.lost(beijing) == ledger.doubled(beijing) == ledger.lost(shanghai) == []
 
 
 def stop_reports(sites, ledger, client):
