@@ -426,9 +426,12 @@ static bool drop_doubles(struct doveadm_server *s, const char *staged, const cha
 static bool move_what_it_lacks(struct doveadm_server *s, const char *mailbox, const char *staged,
                                struct uuid guid)
 {
-    /* Two folders with one GUID cannot be compared. The next try still finds the mailbox. */
-    guid.bytes[STAGED_SHARED_BYTES] ^=
-        strcmp(status_of(s, "guid", mailbox).text, hex(&guid).text) == 0;
+    struct uuid its;
+    if (!uuid_parse(status_of(s, "guid", mailbox).text, &its)) {
+        return false;
+    }
+    /* With one GUID each message would be its own double. The next try still finds the mailbox. */
+    guid.bytes[STAGED_SHARED_BYTES] ^= uuid_equal(&its, &guid);
     return RUN(s, "mailbox update", "--mailbox-guid", hex(&guid).text, "--", staged) &&
            drop_doubles(s, mailbox, staged) &&
            RUN(s, "move", "--", mailbox, "mailbox-guid", hex(&guid).text, "all");
