@@ -46,8 +46,9 @@ const struct cluster_setting cluster_setting_rows[] = {
      "users whom a mail host reports get their shard by these rules. Users who have one keep it",
      false},
     {SETTING_LIST("copy", "to", S, copy_to, "",
-                  "where each mail store copies its mail: STORE=STORE@host:port, or STORE=off; "
-                  "clusterctl copy pair and copy off write it"),
+                  "where each mail store copies its mail: STORE=STORE@host:port, perhaps with "
+                  "+STORE@host:port for a third site, or STORE=off; clusterctl copy pair and copy "
+                  "off write it"),
      "the feeds follow within seconds. No mail is deleted", false},
     {SETTING_DURATION("copy", "delay_max", S, delay_max_ms, "1m", 1000, 86400000,
                       "how long mail may wait for its copy, and a mail host may be silent"),
@@ -102,9 +103,9 @@ enum status cluster_setting_check(const struct cluster_setting *s, const char *v
     enum status status = setting_parse(&s->row, value, out, e);
     for (unsigned i = 0; status == OK && i < list->n; i++) {
         const char *is = strchr(list->items[i], '=');
+        struct copy_target to[COPIES];
         if (s->row.offset == offsetof(S, copy_to) &&
-            (is == NULL ||
-             (strcmp(is + 1, COPY_OFF) != 0 && address_behind_name(is + 1) == NULL))) {
+            (is == NULL || (strcmp(is + 1, COPY_OFF) != 0 && !copy_targets_parse(is + 1, to)))) {
             status =
                 error_set(e, STATUS_INVALID, "%s is not STORE=STORE@host:port", list->items[i]);
         } else if (is == NULL) {
@@ -124,4 +125,25 @@ const char *cluster_setting_item(const struct setting_list *list, const char *na
         }
     }
     return "";
+}
+
+bool copy_targets_parse(const char *text, struct copy_target out[COPIES])
+{
+    struct copy_target found[COPIES] = {0};
+    char all[SETTING_ITEM_MAX], *rest = all;
+    bool valid = (size_t)snprintf(all, sizeof(all), "%s", text) < sizeof(all);
+    for (struct copy_target *t = found; valid && rest != NULL && t < found + COPIES; t++) {
+        const char *one = strsep(&rest, "+"), *address = address_behind_name(one);
+        valid = address != NULL;
+        if (valid) {
+            snprintf(t->store, sizeof(t->store), "%.*s", (int)(address - 1 - one), one);
+            snprintf(t->address, sizeof(t->address), "%s", address);
+        }
+    }
+    valid =
+        valid && rest == NULL && strcmp(found[COPY_PARTNER].store, found[COPY_THIRD].store) != 0;
+    for (unsigned i = 0; i < COPIES; i++) {
+        out[i] = valid ? found[i] : (struct copy_target){0};
+    }
+    return valid;
 }

@@ -6,11 +6,21 @@
 #ifndef MQ_BASE_CLUSTER_SETTINGS_H
 #define MQ_BASE_CLUSTER_SETTINGS_H
 
+#include "base/identity.h"
 #include "base/settings.h"
 
 #define CLUSTER_SETTING_KEY_MAX 64
 #define COPY_OFF                "off"
 #define COPY_DELAY_MAX_MS       60000u /* the default of copy.delay_max */
+
+/* A store copies the mail of its users to its partner, and perhaps also to a store at a third site.
+ * These stores may copy their mail to it. */
+enum { COPY_PARTNER, COPY_THIRD, COPIES };
+
+struct copy_target {
+    char store[NAME_MAX_BYTES + 1]; /* empty: there is none */
+    char address[SETTING_ITEM_MAX]; /* host:port of its feed */
+};
 
 struct cluster_settings {
     bool preference, unprotected_writes;
@@ -19,7 +29,7 @@ struct cluster_settings {
     uint64_t feature_level;
     uint64_t delay_max_ms;
     struct setting_list user_shards; /* node/data/user_rule.h */
-    struct setting_list copy_to;     /* STORE=STORE@host:port, or STORE=off */
+    struct setting_list copy_to;     /* STORE=TARGETS, or STORE=off */
 };
 
 struct cluster_setting {
@@ -42,5 +52,8 @@ enum status cluster_setting_check(const struct cluster_setting *s, const char *v
                                   struct cluster_settings *out_s, struct error *e);
 /* The text behind NAME= in the first item that begins so; empty: there is none. */
 const char *cluster_setting_item(const struct setting_list *list, const char *name);
+/* text: STORE@host:port, or two different ones with a + between them. False for any other text, and
+ * `out` is empty then. */
+bool copy_targets_parse(const char *text, struct copy_target out[COPIES]);
 
 #endif

@@ -42,7 +42,7 @@ const struct noun nouns[] = {
      "at the user's site that reports any mail of the user becomes the home by itself."},
     {"copy", "the copying of mail between two mail stores",
      "The feeds copy the mail itself (docs/copying.md). Each store has one partner at "
-     "another site."},
+     "another site, and may also copy to a third site."},
     {"held", "deleted mail that the record keeps until you have looked",
      "When a mail store loses much mail at once, this may be a changed configuration, a volume "
      "that is not mounted or a wrong script. The record then keeps what is missing."},
@@ -62,12 +62,12 @@ const struct noun nouns[] = {
      "of a node says. Names, paths, addresses and certificates belong to one node and are only in "
      "its file."},
     {"snapshot", "a file with the state of every shard",
-     "A snapshot is one file. It has a consistent checkpoint of each shard, and a check sum over "
-     "everything. The checkpoints are not of the same moment, but each one has every write that "
-     "was acknowledged before the command started."},
+     "A snapshot is one file with a consistent checkpoint of each shard. The log key of the "
+     "cluster encrypts it, and shows any change to it. The checkpoints are not of the same moment. "
+     "Each confirmed one has every write that was acknowledged before the command started."},
     {"cert", "certificates of nodes, mail hosts and operators",
      "All connections use TLS 1.3 with certificates of the cluster's own CA. A certificate has the "
-     "kind, the name and the role of its owner. These commands ask no node."},
+     "kind, the name and the role of its owner. Only cert revoke asks a node."},
 };
 const size_t nouns_n = sizeof(nouns) / sizeof(nouns[0]);
 
@@ -542,7 +542,7 @@ const struct command commands[] = {
              "The feeds look at the settings of Dovecot after each look at all mailboxes, so a "
              "change shows here some seconds later. Without STORE the command takes the two "
              "stores that there are.",
-     .args = "[STORE] [STORE]",
+     .args = "[STORE] [STORE] [STORE]",
      .timeout_ms = 600000,
      .exits = {EXIT_DEGRADED},
      .examples = {{"copy check", "the only two mail stores"},
@@ -554,11 +554,13 @@ const struct command commands[] = {
              "each other. These are the names of the mail hosts. Write STORE@host:port for another "
              "address. You may leave out the stores if there is only one choice.\n\nThe command "
              "refuses stores whose mail cannot be copied safely, or whose clients would not "
-             "survive a failover. The finding says how to change that.",
-     .args = "[STORE] [STORE]",
+             "survive a failover. The finding says how to change that.\n\nA third store, at a "
+             "site for disasters, gets the mail of both. They never wait for it.",
+     .args = "[STORE] [STORE] [STORE]",
      PLANS_MAIL,
      .examples = {{"copy pair --plan", "the only two mail stores"},
-                  {"copy pair beijing shanghai --confirm beijing --reason SETUP", "begin to copy"}},
+                  {"copy pair beijing shanghai --confirm beijing --reason SETUP", "begin to copy"},
+                  {"copy pair beijing shanghai singapore --plan", "add a third site"}},
      .run = run_copy_pair},
     {.words = "copy off",
      .summary = "stop the copying between two mail stores",
@@ -566,7 +568,8 @@ const struct command commands[] = {
              "where they have stopped.",
      .args = "[STORE] [STORE]",
      PLANS_MAIL,
-     .examples = {{"copy off beijing --plan", "this store and its partner"}},
+     .examples = {{"copy off beijing --plan", "this store and its partner"},
+                  {"copy off singapore --plan", "only the store of the third site"}},
      .run = run_copy_off},
     {.words = "copy status",
      .summary = "how much mail is not copied yet, and when it will be",
@@ -663,12 +666,13 @@ const struct command commands[] = {
              "feed of the site has spoken and leaves nothing out. If one of these is missing, the "
              "report says \"nothing that is known\", and the lines \"not proved\" name what is "
              "missing (in JSON: `unproved`).",
-     .args = "SITE",
+     .args = "SITE [SITE]",
      .flags = {"limit"},
      .timeout_ms = 600000,
      .marks = TABLE,
      .examples = {{"report lost-site beijing", "totals and the first 200 rows"},
-                  {"report lost-site beijing -o csv", "every row, for a spreadsheet"}},
+                  {"report lost-site beijing -o csv", "every row, for a spreadsheet"},
+                  {"report lost-site beijing shanghai", "what a third site lacks"}},
      .run = run_report_lost_site},
     {.words = "queue list",
      .summary = "the mail queues, or the messages in the queue of one host",
@@ -795,14 +799,40 @@ const struct command commands[] = {
      .marks = OFFLINE | TABLE,
      .examples = {{"init --from topology.ini --out cluster", "everything into ./cluster"}},
      .run = run_init},
+    {.words = "recover",
+     .summary = "make a new cluster when the majority is lost for good",
+     .text =
+         "Run this as root on a data node or a standby that has survived. The plan says what is "
+         "kept, what may be lost, and what must stay switched off. If the other nodes can come "
+         "back soon, wait for them instead: then nothing is lost.\n\n"
+         "The command saves the whole logs of all survivors, and restores them into a new "
+         "cluster with this one node. The feeds of its site follow the new cluster, and the old "
+         "one can no longer change their mail. At the end it prints the commands that move the "
+         "users here and bring the other sites back.",
+     .marks = DANGER,
+     .timeout_ms = 600000,
+     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
+     .examples = {{"recover --config /etc/mailquorum/mailquorumd.conf --plan",
+                   "what would be lost"}},
+     .run = run_recover},
     {.words = "snapshot save",
      .summary = "save the state of every shard into a file",
      .text = "For each shard a node sends a checkpoint that has everything acknowledged before "
              "the command started. This may take until the next checkpoint (5 s). The cluster "
              "goes on serving. The file gets its name only when it is complete, checked and on "
-             "the disk. No file is overwritten. You need an administrator's certificate.",
+             "the disk. No file is overwritten.\n\n"
+             "A shard without a quorum comes from the node with the newest checkpoint, and is "
+             "unconfirmed. With --local all shards are unconfirmed. If no node gives a shard, the "
+             "file lacks it. The exit code is 10 in these cases.\n\n"
+             "If FILE is a directory, the command names the file. Then it deletes all but the last "
+             "3 files of this cluster there. Files with the exit code 10 are counted apart. "
+             "It fails if it would leave less than 1 GB free there.\n\n"
+             "You need the log key and an administrator's certificate. On a data node, the files "
+             "of the node are enough: --config may name its mailquorumd.conf.",
      .args = "FILE",
-     .marks = LEADER | TABLE,
+     .flags = {"log-key", "ca"},
+     .marks = TABLE,
+     .exits = {EXIT_DEGRADED},
      .timeout_ms = 600000,
      .examples = {{"snapshot save /backup/mail.mqsnap", "all shards"}},
      .run = run_snapshot_save},
@@ -811,20 +841,23 @@ const struct command commands[] = {
      .text =
          "It works like init. The topology may have other nodes, but must have the same shards. "
          "The new cluster has another id, so no old node can join it. With --ca the certificates"
-         " of the mail hosts stay valid.",
+         " of the mail hosts stay valid. You need the log key of the old cluster. A shard that the "
+         "file lacks begins empty.",
      .args = "FILE",
-     .flags = {"from", "out", "ca"},
+     .flags = {"from", "out", "ca", "log-key"},
+     .exits = {EXIT_DEGRADED, EXIT_CRITICAL},
      .marks = OFFLINE | TABLE,
      .examples = {{"snapshot restore mail.snap --from topology.ini --out new --ca ca",
                    "then copy and start as after init"}},
      .run = run_init},
     {.words = "snapshot inspect",
      .summary = "check a snapshot file and show what it has",
-     .text = "Reads the whole file and checks every part and the check sum. Then it shows the "
-             "cluster, and the epoch, index, term and digest of each shard. It asks no node.",
+     .text = "Reads the whole file and checks every part with the log key. Then it shows the "
+             "cluster, and the state, epoch, index and term of each shard. It asks no node.",
      .args = "FILE",
+     .flags = {"log-key", "ca"},
      .marks = OFFLINE | TABLE,
-     .exits = {EXIT_CRITICAL, EXIT_VERSION},
+     .exits = {EXIT_DEGRADED, EXIT_CRITICAL, EXIT_VERSION},
      .examples = {{"snapshot inspect /backup/mail.mqsnap", "is it complete, and how old is it"}},
      .run = run_snapshot_inspect},
     {.words = "cert ca init",
@@ -836,7 +869,7 @@ const struct command commands[] = {
      .run = run_cert_ca_init},
     {.words = "cert issue",
      .summary = "issue a certificate",
-     .text = "Makes NAME.crt and NAME.key for a node (its name is in the bootstrap file), for an "
+     .text = "Makes NAME.crt and NAME.key for a node (a witness needs --role witness), for an "
              "operator with a role, or for a mail host with its site and its mail store. A "
              "certificate is good only for what it names: a mail host may report its own store "
              "and its own queue, and no other.",
@@ -847,6 +880,34 @@ const struct command commands[] = {
                   {"cert issue host mx1 --site beijing --store beijing --ca ca",
                    "mx1 may report what the store beijing holds"}},
      .run = run_cert_issue},
+    {.words = "cert renew",
+     .summary = "replace certificates by new ones with the same names",
+     .text =
+         "PATH is a certificate, or a directory such as the one from init. Each certificate "
+         "there gets a successor and a new key, in the same files. The old ones stay good until "
+         "they end or are revoked. Install the new files, and run systemctl reload: no "
+         "connection ends.",
+     .args = "PATH",
+     .flags = {"ca"},
+     .marks = OFFLINE | TABLE,
+     .examples = {{"cert renew mail-prod --ca mail-prod/ca", "all certificates of the cluster"},
+                  {"cert renew mail-prod/bj1 --ca mail-prod/ca", "that of one node"}},
+     .run = run_cert_renew},
+    {.words = "cert revoke",
+     .summary = "shut out a stolen certificate",
+     .text = "Revokes each certificate that was issued with this name until now. Nodes and feeds "
+             "close its connections on all ports, and nodes that join later refuse it, too. The "
+             "nodes obey even while they have no quorum. To change a key without a gap, run cert "
+             "renew, install the new files, and name the new certificate with --keep.",
+     .args = "node|host|operator NAME",
+     .flags = {"keep"},
+     .marks = DANGER,
+     .timeout_ms = 30000,
+     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
+     .examples = {{"cert revoke node wit1 --confirm wit1 --reason stolen", "the witness"},
+                  {"cert revoke host mx1 --keep mail-prod/mail-mx1/host.crt --plan",
+                   "the old keys of a mail host"}},
+     .run = run_cert_revoke},
     {.words = "cert log-key",
      .summary = "make a key that encrypts the log of mail shards",
      .text = "Makes log.key. Data and standby nodes name it in [raft] log_key. A witness has no "

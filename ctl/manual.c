@@ -176,6 +176,8 @@ static void tool_page(FILE *out)
     man_item(out, "NO_COLOR, TERM=dumb", "no colours");
     man_section(out, "FILES");
     man_item(out, CTL_CONFIG_FILE, "the configuration, clusterctl.conf(5)");
+    man_item(out, NODE_CONFIG_FILE,
+             "on a node it serves as the configuration, if there is no other");
     man_see_also(out, see_also);
 }
 

@@ -96,7 +96,7 @@ static void ask_space(struct facts *f, enum facts_step step, const char *path)
 
 static bool probe_is_due(const struct facts *f)
 {
-    return f->keeps && f->user != NULL && f->config->copy_store[0] == '\0' &&
+    return f->keeps && f->user != NULL && f->config->copies[COPY_PARTNER].store[0] == '\0' &&
            uv_now(f->loop) >= f->probe.again_ms;
 }
 
@@ -110,7 +110,8 @@ static void on_ended(struct child *c)
         memcpy(names->prefix, f->settings.facts.prefix, sizeof(names->prefix));
         names->separator = f->settings.facts.separator;
         f->keeps = f->keeps && (f->settings.facts.traits & STORE_RETENTION) != 0;
-        if (f->probe.settings_hash != f->settings_hash || f->config->copy_store[0] != '\0') {
+        if (f->probe.settings_hash != f->settings_hash ||
+            f->config->copies[COPY_PARTNER].store[0] != '\0') {
             f->probe = (struct facts_probe){.settings_hash = f->settings_hash};
         }
     }
@@ -125,7 +126,7 @@ static void on_ended(struct child *c)
         ask(f, FACTS_PATH, DOVEADM_PATH, f->user);
     } else if (f->step == FACTS_PATH) {
         ask_space(f, FACTS_SPACE, f->line);
-    } else if (f->step == FACTS_SPACE && f->config->copy_store[0] != '\0') {
+    } else if (f->step == FACTS_SPACE && f->config->copies[COPY_PARTNER].store[0] != '\0') {
         ask_space(f, FACTS_KEPT_SPACE, f->config->kept_directory);
     } else if ((f->step == FACTS_SPACE || f->step == FACTS_KEPT_SPACE) && !f->keeps &&
                (f->settings.facts.traits & STORE_RETENTION) != 0) {

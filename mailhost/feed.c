@@ -648,6 +648,7 @@ static void on_up(struct uplink *u)
     struct feed *f = u->arg;
     log_info("event=feed.connected node=%s name=%s", uplink_node(u), u->client.server_node);
     homes_bind(&f->homes, &u->client.cluster);
+    f->status.settings_version = f->homes.partner_version;
     problem_clear(&f->problems, PROBLEM_CLUSTER, uplink_node(u));
     subscribe(f);
     if (f->state == FEED_RUNS) {
@@ -692,14 +693,6 @@ static void on_hint(struct hints *h, const struct hint *hint)
 
 /* ---- certificates ---- */
 
-/* The feed's certificate and its list of revoked ones, read again at SIGHUP: each for itself, so
- * that a node's certificate can be revoked whatever became of our own files. */
-
-static enum status read_revoked(struct feed *f, struct error *e)
-{
-    return f->config.revoked[0] != '\0' ? revoked_read(f->config.revoked, &f->revoked, e) : OK;
-}
-
 /* Only a new certificate of the same host is taken: all of the feed knows host, site and store by
  * now. */
 static enum status read_certificate(struct feed *f, struct error *e)
@@ -711,7 +704,7 @@ static enum status read_certificate(struct feed *f, struct error *e)
         return s;
     }
     const struct tls_identity *i = tls_context_identity(fresh);
-    s = tls_context_revoke(fresh, &f->revoked, e);
+    s = tls_context_revoke(fresh, &f->homes.revoked, e);
     if (s == OK && (i->kind != TLS_HOST || strcmp(i->name, c->host) != 0 ||
                     strcmp(i->site, c->site) != 0 || strcmp(i->store, c->store) != 0)) {
         s = error_set(e, STATUS_INVALID,
@@ -733,25 +726,25 @@ static enum status read_certificate(struct feed *f, struct error *e)
     return OK;
 }
 
-static void reload_refused(const struct error *e)
-{
-    log_error("event=tls.reload_refused message=MQ-TLS-FILES text=\"%s\"", e->text);
-}
-
 static void reload_certificates(struct feed *f)
 {
     struct error e = {0};
-    if (read_revoked(f, &e) != OK) {
-        reload_refused(&e);
-    }
     if (read_certificate(f, &e) != OK) {
-        reload_refused(&e);
+        log_error("event=tls.reload_refused message=MQ-TLS-FILES text=\"%s\"", e.text);
     } else {
         log_info("event=tls.reloaded expires_ms=%llu",
                  (unsigned long long)tls_context_identity(f->tls)->expires_ms);
     }
     uplink_reload(&f->uplink, f->tls);
-    connection_close_revoked(f->connections);
+}
+
+static void on_revoked(void *arg, const Mq__FeedAnswer *a)
+{
+    struct feed *f = arg;
+    if (homes_keep_revoked(&f->homes, a)) {
+        connection_close_revoked(f->connections);
+        uplink_reload(&f->uplink, f->tls);
+    }
 }
 
 /* ---- the end ---- */
@@ -924,9 +917,9 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     list_init(&f->backlog);
     f->budget.percent = config->sweep_cpu;
     roster_init(&f->roster, (uint32_t)config->users_max);
-    enum status s = read_revoked(f, e);
-    s = s == OK && f->tls != NULL ? tls_context_revoke(f->tls, &f->revoked, e) : s;
-    s = s == OK ? feed_copy_open(f, e) : s;
+    f->status.revoked = on_revoked;
+    enum status s = feed_copy_open(f, e);
+    s = s == OK && f->tls != NULL ? tls_context_revoke(f->tls, &f->homes.revoked, e) : s;
     if (s != OK) {
         return s;
     }
@@ -987,7 +980,6 @@ void feed_deinit(struct feed *f)
     hinted_deinit(&f->hinted);
     queue_set_deinit(&f->queues);
     tls_context_free(f->tls);
-    revoked_deinit(&f->revoked);
     free(f->slots);
     free(f->releases);
 }

@@ -34,7 +34,6 @@
 #include "mailhost/takeover.h"
 #include "proto/net/loop.h"
 #include "proto/net/connection.h"
-#include "proto/revoked.h"
 
 #define FEED_STOP_MS         5000u
 #define FEED_RELEASE_MS      2000u
@@ -74,7 +73,6 @@ struct feed {
     uv_loop_t *loop;
     struct loop *connections; /* the same, for connections with other feeds */
     struct feed_config config;
-    struct revoked revoked;  /* certificates that are refused */
     struct tls_context *tls; /* for new connections; NULL without TLS nodes */
     struct uplink uplink;
     struct visit_world world;
@@ -86,7 +84,7 @@ struct feed {
     struct budget budget;
     struct stuck stuck;
     struct queue_set queues;
-    char partner[SETTING_ITEM_MAX]; /* STORE@host:port, as it is in use; empty: none */
+    struct copy_target dialled[COPIES]; /* config.copies, as the copiers know them */
     struct homes homes;
     uint64_t listen_again_ms; /* the gate does not listen yet */
     /* The last sweep that began early, because the partner named a user whom we do not know. */
@@ -94,7 +92,7 @@ struct feed {
     uint32_t early_sweep_users;
     struct dsync stamper; /* for sweeps, once the copier has started */
     struct resume resume;
-    struct copier copier;
+    struct copier copiers[COPIES];
     struct gate gate;
     struct readback readback;
     struct takeover takeover;
@@ -124,7 +122,7 @@ struct feed {
 };
 
 /* loop: with feed_loop_ops, and f for its argument. config is copied, tls is taken, also when this
- * fails. NO_MEMORY, or an error of revoked_read(), tls_context_revoke() or homes_open(). */
+ * fails. NO_MEMORY, or an error of tls_context_revoke() or homes_open(). */
 enum status feed_start(struct feed *f, struct loop *loop, const struct feed_config *config,
                        struct tls_context *tls, bool once, struct error *e);
 extern const struct loop_ops feed_loop_ops;

@@ -10,9 +10,20 @@
 #include "base/cluster_settings.h"
 #include "base/log_line.h"
 
+static bool copies_to(const struct feed *f, unsigned to)
+{
+    return to < COPIES && f->config.copies[to].store[0] != '\0' && f->copiers[to].lanes_n > 0 &&
+           f->state == FEED_RUNS;
+}
+
 static bool copies(const struct feed *f)
 {
-    return f->config.copy_store[0] != '\0' && f->copier.lanes_n > 0 && f->state == FEED_RUNS;
+    return copies_to(f, COPY_PARTNER);
+}
+
+static struct feed_user *user_of(const struct copier *c, struct copy_user *copy)
+{
+    return container_of(copy - c->to, struct feed_user, copy);
 }
 
 /* The watch needs a moment to see a new user. The other gate asks the record meanwhile. */
@@ -22,10 +33,31 @@ static bool is_at_home(const struct feed *f, const struct feed_user *u)
     return known != NULL ? strcmp(known->home.store, f->config.store) == 0 : u->leads;
 }
 
+/* New mail goes to the partner first. The third store waits as it does for flags. */
+static enum copy_reason reason_for(unsigned to, enum copy_reason why)
+{
+    return to == COPY_THIRD && why == COPY_CHANGED ? COPY_FLAGS : why;
+}
+
+static void mark_for(struct feed *f, unsigned to, struct feed_user *u, enum copy_reason why)
+{
+    u->copy[to].important = feed_config_is_important(&f->config, u->name);
+    copier_mark(&f->copiers[to], &u->copy[to], reason_for(to, why));
+}
+
 static void mark(struct feed *f, struct feed_user *u, enum copy_reason why)
 {
-    u->copy.important = feed_config_is_important(&f->config, u->name);
-    copier_mark(&f->copier, &u->copy, why);
+    for (unsigned to = 0; copies_to(f, to); to++) {
+        mark_for(f, to, u, why);
+    }
+}
+
+static void forget(struct feed *f, struct feed_user *u)
+{
+    u->resumes = 0;
+    for (unsigned to = 0; to < COPIES; to++) {
+        copier_forget(&f->copiers[to], &u->copy[to]);
+    }
 }
 
 /* ---- visits, hints and sweeps ---- */
@@ -35,18 +67,39 @@ void feed_copy_visits(struct feed *f, struct feed_user *u)
     u->home_elsewhere = homes_find(&f->homes, u->name) != NULL && !is_at_home(f, u);
 }
 
+/* resumed: this was the first visit of a user of resume.h. */
+static void tell_copier(struct copier *c, struct feed_user *u, const struct visit *v, bool resumed)
+{
+    struct copy_user *copy = &u->copy[c->to];
+    bool anchored = v->anchored && (c->to == COPY_PARTNER || u->resumes_third);
+    if (anchored) {
+        copier_resumed(c, copy);
+    } else if (resumed && copy->state != COPY_RUNS) {
+        schedule_forget_state(copy);
+    }
+    if ((v->first || resumed) && !anchored) {
+        copier_mark(c, copy, COPY_UNKNOWN);
+    } else if (v->reported) {
+        copier_reported(c, copy, reason_for(c->to, v->gained ? COPY_CHANGED : COPY_FLAGS),
+                        v->digest);
+    }
+}
+
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v)
 {
-    u->copy.important = feed_config_is_important(&f->config, u->name);
-    u->copy.has_folders = v->end == VISIT_OK;
+    bool has_folders = v->end == VISIT_OK;
     for (uint32_t i = 0; i < u->mailboxes_n; i++) {
-        u->copy.has_folders &= !u->mailboxes[i].present || !u->mailboxes[i].missed;
+        has_folders &= !u->mailboxes[i].present || !u->mailboxes[i].missed;
+    }
+    for (struct copy_user *copy = u->copy; copy < u->copy + COPIES; copy++) {
+        copy->important = feed_config_is_important(&f->config, u->name);
+        copy->has_folders = has_folders;
+        if (!copies(f) && v->reported) { /* the feed stops, and resume.h must not count it */
+            copy->copied_ms = 0;
+        }
     }
     if (v->homeless) {
         homes_forgotten(&f->homes, u->name);
-    }
-    if (!copies(f) && v->reported) { /* the feed stops, and resume.h must not count it as copied */
-        u->copy.copied_ms = 0;
     }
     if (!copies(f) || (v->end == VISIT_UNANSWERED && !v->reported)) {
         return;
@@ -59,24 +112,18 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     bool resumed = u->resumes != 0;
     u->resumes = 0;
     if (v->end == VISIT_UNKNOWN_USER || !is_at_home(f, u)) {
-        copier_forget(&f->copier, &u->copy);
+        forget(f, u);
         return;
     }
-    if (v->anchored) {
-        copier_resumed(&f->copier, &u->copy);
-    } else if (resumed && u->copy.state != COPY_RUNS) {
-        schedule_forget_state(&u->copy);
-    }
-    if ((v->first || resumed) && !v->anchored) {
-        copier_mark(&f->copier, &u->copy, COPY_UNKNOWN);
-    } else if (v->reported) {
-        copier_reported(&f->copier, &u->copy, v->gained ? COPY_CHANGED : COPY_FLAGS, v->digest);
+    for (unsigned to = 0; copies_to(f, to); to++) {
+        tell_copier(&f->copiers[to], u, v, resumed);
     }
     if (v->reported && v->digest == 0) { /* folders may have changed */
         resume_withdraw(&f->resume, &f->config, &f->roster, u);
     }
-    if (v->end == VISIT_OK || v->reported) { /* any other visit is repeated in its own time */
-        copier_looked(&f->copier, &u->copy, u->clean_ms, v->shrunk);
+    /* Any other visit is repeated in its own time. */
+    for (unsigned to = 0; (v->end == VISIT_OK || v->reported) && copies_to(f, to); to++) {
+        copier_looked(&f->copiers[to], &u->copy[to], u->clean_ms, v->shrunk);
     }
 }
 
@@ -89,8 +136,8 @@ static void visit_quickly(struct feed *f, struct feed_user *u)
 /* Anyone on this host may send hints. After false ones a user's hints pass the budget again. */
 bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
 {
-    if (copies(f) && hint == HINT_TOUCH) {
-        copier_touch(&f->copier, &u->copy);
+    for (unsigned to = 0; hint == HINT_TOUCH && copies_to(f, to); to++) {
+        copier_touch(&f->copiers[to], &u->copy[to]);
     }
     if (feed_copy_alone(f) && is_at_home(f, u)) {
         mark(f, u, COPY_CHANGED);
@@ -149,7 +196,7 @@ static void name_here(struct copier *c, char *name)
 static void gate_name_here(struct gate *g, char *name)
 {
     struct feed *f = g->arg;
-    name_here(&f->copier, name);
+    name_here(&f->copiers[COPY_PARTNER], name);
 }
 
 /* Repaired mailboxes have another history, so their MODSEQs do not tell what has changed. */
@@ -163,7 +210,7 @@ static void compare_in_full(struct feed_user *u)
 static void look(struct copier *c, struct copy_user *copy)
 {
     struct feed *f = c->arg;
-    struct feed_user *u = container_of(copy, struct feed_user, copy);
+    struct feed_user *u = user_of(c, copy);
     if (copy->repair.kind == REPAIR_NONE) {
         u->quick = true;
         feed_enqueue(f, u, backoff_ms(FEED_QUICK_MS, u->left_over_n, FEED_AGAIN_MAX_MS));
@@ -184,7 +231,7 @@ static void read_mail(struct copier *c, struct copy_user *copy)
     uint64_t before_ms = copy->repair.kind == REPAIR_NONE           ? 1
                          : copy->failures == SCHEDULE_READ_FAILURES ? UINT64_MAX
                                                                     : copy->repair.ordered_ms;
-    readback_now(&f->readback, container_of(copy, struct feed_user, copy), before_ms);
+    readback_now(&f->readback, user_of(c, copy), before_ms);
 }
 
 static void on_unreadable(struct readback *r, struct feed_user *u)
@@ -198,8 +245,8 @@ static void on_unreadable(struct readback *r, struct feed_user *u)
 static struct bytes unreadable(struct gate *g, const char *user)
 {
     const struct feed_user *u = roster_find(&((struct feed *)g->arg)->roster, user);
-    return u != NULL ? (struct bytes){u->copy.unreadable.data, u->copy.unreadable.size}
-                     : (struct bytes){0};
+    const struct buffer *list = u != NULL ? &u->copy[COPY_PARTNER].unreadable : NULL;
+    return list != NULL ? (struct bytes){list->data, list->size} : (struct bytes){0};
 }
 
 static void on_copied(struct gate *g, const char *user, enum gate_change change)
@@ -251,31 +298,34 @@ static bool reads_users(struct feed *f)
     return f->sweep_wanted || (f->sweep.step != SWEEP_IDLE && f->sweep.step <= SWEEP_USERS);
 }
 
-static bool is_our_cluster(struct feed *f, ProtobufCBinaryData id)
+static bool is_our_cluster(struct feed *f, const char *store, ProtobufCBinaryData id)
 {
     const struct feed_config *c = &f->config;
     if (id.len == sizeof(c->cluster) && memcmp(id.data, c->cluster.bytes, id.len) == 0) {
-        problem_clear(&f->problems, PROBLEM_CLUSTER, "");
+        if (!problem_names_other(&f->problems, PROBLEM_CLUSTER, "", store)) {
+            problem_clear(&f->problems, PROBLEM_CLUSTER, "");
+        }
         return true;
     }
     if (problem_find(&f->problems, PROBLEM_CLUSTER, "") == NULL) {
-        log_error("event=gate.other_cluster message=MQ-FEED-CLUSTER store=%s", c->copy_store);
+        log_error("event=gate.other_cluster message=MQ-FEED-CLUSTER store=%s", store);
     }
     problem_raise(&f->problems, PROBLEM_CLUSTER, "", clock_wall_ms(&clock_system),
-                  &(struct problem_facts){.cause = CAUSE_PARTNER, .names = {c->copy_store}});
+                  &(struct problem_facts){.cause = CAUSE_PARTNER, .names = {store}});
     return false;
 }
 
 /* Dovecot may take another spelling for one of our own users. So the name must be in our list, byte
  * for byte. The roster also has former users, whom the last sweep did not name. */
-static enum mail_end admit(struct gate *g, const Mq__MailBegin *m, uint64_t since_ms)
+static enum mail_end admit(struct gate *g, const char *from, const Mq__MailBegin *m,
+                           uint64_t since_ms)
 {
     struct feed *f = g->arg;
     const struct feed_user *u = roster_find(&f->roster, m->user);
     if (uuid_zero(&f->config.cluster)) {
         return MAIL_END_AGAIN; /* this feed has never met a node */
     }
-    if (!is_our_cluster(f, m->cluster)) {
+    if (!is_our_cluster(f, from, m->cluster)) {
         return MAIL_END_OTHER_CLUSTER;
     }
     if (u == NULL || u->seen == 0 || (int32_t)(u->seen - f->positions.sweep) < 0) {
@@ -292,7 +342,7 @@ static enum mail_end admit(struct gate *g, const Mq__MailBegin *m, uint64_t sinc
         uv_now(f->loop) < since_ms + GATE_ADMIT_MS_MAX / 2) {
         return MAIL_END_AGAIN;
     }
-    return homes_admit(&f->homes, m->user, f->config.copy_store, since_ms);
+    return homes_admit(&f->homes, m->user, from, since_ms);
 }
 
 /* ---- disks ---- */
@@ -343,18 +393,18 @@ static void on_home_changed(void *arg, const struct home_user *home)
 {
     struct feed *f = arg;
     struct feed_user *u = roster_find(&f->roster, home->name);
-    if (home->home.closed || strcmp(home->home.store, f->config.copy_store) != 0) {
-        (void)gate_clear(&f->gate, home->name);
-    }
+    (void)gate_clear(&f->gate, home->name); /* these are runs of the old home */
     if (u == NULL || !copies(f)) {
         return;
     }
     if (!is_at_home(f, u)) {
-        u->resumes = 0;
-        copier_forget(&f->copier, &u->copy);
-    } else if (u->loaded && u->resumes == 0 && u->copy.state == COPY_IDLE &&
-               u->copy.copied_ms == 0) {
-        mark(f, u, COPY_UNKNOWN);
+        forget(f, u);
+        return;
+    }
+    for (unsigned to = 0; u->loaded && u->resumes == 0 && copies_to(f, to); to++) {
+        if (u->copy[to].state == COPY_IDLE && u->copy[to].copied_ms == 0) {
+            mark_for(f, to, u, COPY_UNKNOWN);
+        }
     }
 }
 
@@ -373,30 +423,37 @@ static void on_taken(struct takeover *t, const char *user)
 
 /* ---- the partner ---- */
 
+static bool has_changed(const struct feed *f, unsigned to)
+{
+    return memcmp(&f->dialled[to], &f->config.copies[to], sizeof(f->dialled[to])) != 0;
+}
+
 static void begin_again(void *arg, struct feed_user *u)
 {
     struct feed *f = arg;
     u->resumes = 0;
-    copier_forget(&f->copier, &u->copy);
     readback_wake(&f->readback, u);
-    if (copies(f) && u->mailboxes_n > 0 && is_at_home(f, u)) {
-        mark(f, u, COPY_UNKNOWN);
+    for (unsigned to = 0; to < COPIES; to++) {
+        if (has_changed(f, to)) {
+            copier_forget(&f->copiers[to], &u->copy[to]);
+        }
+        if (has_changed(f, to) && copies_to(f, to) && u->mailboxes_n > 0 && is_at_home(f, u)) {
+            mark_for(f, to, u, COPY_UNKNOWN);
+        }
     }
 }
 
-/* The cluster may switch copying off, but it cannot replace a partner that the file names. The
- * copier stays from the first partner on. */
-static void follow_partner(struct feed *f, const char *to)
+/* A copier stays from its first store on. */
+static bool start_copier(struct feed *f, unsigned to)
 {
-    to = strcmp(to, COPY_OFF) == 0 ? "" : f->config.copy_to[0] != '\0' ? f->config.copy_to : to;
-    if (f->state != FEED_RUNS || strlen(to) >= sizeof(f->partner)) {
-        return;
+    if (f->config.copies[to].store[0] == '\0' || f->copiers[to].lanes_n > 0) {
+        return true;
     }
-    if (feed_config_pair(&f->config, to) && f->copier.lanes_n == 0) {
-        if (copier_start(&f->copier) != OK) {
-            log_error("event=copy.not_started why=\"out of memory\" then=\"it is tried again\"");
-            return;
-        }
+    if (copier_start(&f->copiers[to]) != OK) {
+        log_error("event=copy.not_started why=\"out of memory\" then=\"it is tried again\"");
+        return false;
+    }
+    if (to == COPY_PARTNER) {
         for (uint64_t i = 0; i < f->config.imap_children_max; i++) {
             dsync_init(&f->slots[i].dovecot, f->loop, &f->config);
         }
@@ -405,14 +462,33 @@ static void follow_partner(struct feed *f, const char *to)
         f->world.quick = true;
         readback_start(&f->readback);
     }
-    if (strcmp(f->partner, to) != 0 && f->copier.lanes_n > 0) {
-        log_info("event=copy.partner to=\"%s\"", to);
-        snprintf(f->partner, sizeof(f->partner), "%s", to);
-        problem_clear(&f->problems, PROBLEM_CLUSTER, "");
-        gate_hang_up(&f->gate);
-        copier_redial(&f->copier);
-        roster_each(&f->roster, begin_again, f);
+    return true;
+}
+
+/* The cluster may switch copying off, but it cannot change the stores that the file names. */
+static void follow_partner(struct feed *f, const char *text)
+{
+    text = strcmp(text, COPY_OFF) == 0    ? ""
+           : f->config.copy_to[0] != '\0' ? f->config.copy_to
+                                          : text;
+    if (f->state != FEED_RUNS) {
+        return;
     }
+    (void)copy_targets_parse(text, f->config.copies);
+    if (!start_copier(f, COPY_PARTNER) || !start_copier(f, COPY_THIRD) ||
+        (!has_changed(f, COPY_PARTNER) && !has_changed(f, COPY_THIRD))) {
+        return;
+    }
+    log_info("event=copy.partner to=\"%s\"", text);
+    problem_clear(&f->problems, PROBLEM_CLUSTER, "");
+    gate_hang_up(&f->gate);
+    for (unsigned to = 0; to < COPIES; to++) {
+        if (has_changed(f, to)) {
+            copier_redial(&f->copiers[to]);
+        }
+    }
+    roster_each(&f->roster, begin_again, f);
+    memcpy(f->dialled, f->config.copies, sizeof(f->dialled));
 }
 
 static void on_partner(void *arg, const char *to)
@@ -456,23 +532,33 @@ enum status feed_copy_open(struct feed *f, struct error *e)
 
 void feed_copy_start(struct feed *f)
 {
-    f->copier.loop = f->gate.loop = f->connections;
-    f->copier.config = f->gate.config = &f->config;
-    f->copier.tls = f->gate.tls = &f->tls;
-    f->copier.problems = &f->problems;
-    f->copier.name_here = name_here;
-    f->copier.look = look;
-    f->copier.read = read_mail;
+    for (unsigned to = 0; to < COPIES; to++) {
+        f->copiers[to] =
+            (struct copier){.loop = f->connections,
+                            .config = &f->config,
+                            .to = to,
+                            .partner = to == COPY_THIRD ? &f->copiers[COPY_PARTNER] : NULL,
+                            .tls = &f->tls,
+                            .problems = &f->problems,
+                            .uplink = &f->uplink,
+                            .look = look,
+                            .read = read_mail,
+                            .name_here = name_here,
+                            .arg = f};
+    }
     f->readback.world = &f->world;
     f->readback.found = on_unreadable;
+    f->gate.loop = f->connections;
+    f->gate.config = &f->config;
+    f->gate.tls = &f->tls;
     f->gate.unreadable = unreadable;
     f->gate.name_here = gate_name_here;
-    f->copier.uplink = f->gate.uplink = &f->uplink;
+    f->gate.uplink = &f->uplink;
     f->gate.admit = admit;
     f->gate.copied = on_copied;
     f->gate.refilled = on_refilled;
     f->gate.reported = is_reported;
-    f->copier.arg = f->gate.arg = f->readback.arg = f;
+    f->gate.arg = f->readback.arg = f;
     f->takeover = (struct takeover){.loop = f->loop,
                                     .config = &f->config,
                                     .uplink = &f->uplink,
@@ -484,7 +570,7 @@ void feed_copy_start(struct feed *f)
     if (f->once || !f->config.dovecot) {
         return;
     }
-    f->status.throttle = &f->copier.throttle;
+    f->status.throttle = &f->copiers[COPY_PARTNER].throttle;
     f->status.partner = on_partner;
     f->status.settings_version = f->homes.partner_version;
     follow_partner(f, f->homes.partner);
@@ -505,13 +591,15 @@ void feed_copy_turn(void *feed)
 {
     struct feed *f = feed;
     if (feed_copy_resumed(f)) {
-        copier_turn(&f->copier);
+        copier_turn(&f->copiers[COPY_PARTNER]);
+        copier_turn(&f->copiers[COPY_THIRD]);
     }
 }
 
 void feed_copy_tick(struct feed *f)
 {
-    copier_tick(&f->copier);
+    copier_tick(&f->copiers[COPY_PARTNER]);
+    copier_tick(&f->copiers[COPY_THIRD]);
     if (f->once || f->state == FEED_CLOSING) {
         return;
     }
@@ -531,15 +619,17 @@ void feed_copy_tick(struct feed *f)
 
 void feed_copy_stop(struct feed *f)
 {
-    if (f->copier.lanes_n > 0) {
+    bool started = f->copiers[COPY_PARTNER].lanes_n > 0;
+    if (started) {
         resume_write(&f->resume, &f->config, &f->roster, true);
         dsync_close(&f->stamper, dsync_ignore);
     }
     takeover_stop(&f->takeover);
-    copier_stop(&f->copier);
+    copier_stop(&f->copiers[COPY_PARTNER]);
+    copier_stop(&f->copiers[COPY_THIRD]);
     gate_stop(&f->gate);
     readback_stop(&f->readback);
-    for (uint64_t i = 0; f->copier.lanes_n > 0 && i < f->config.imap_children_max; i++) {
+    for (uint64_t i = 0; started && i < f->config.imap_children_max; i++) {
         dsync_close(&f->slots[i].dovecot, dsync_ignore);
     }
 }
@@ -547,7 +637,8 @@ void feed_copy_stop(struct feed *f)
 void feed_copy_deinit(struct feed *f)
 {
     takeover_deinit(&f->takeover);
-    copier_deinit(&f->copier);
+    copier_deinit(&f->copiers[COPY_PARTNER]);
+    copier_deinit(&f->copiers[COPY_THIRD]);
     gate_deinit(&f->gate);
     homes_deinit(&f->homes);
 }

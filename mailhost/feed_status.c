@@ -7,8 +7,18 @@
 
 struct sums {
     uint64_t pending, mailboxes, oldest_ms;
-    uint64_t inboxes_replaced, now_ms, scrubbed_ms;
+    uint64_t inboxes_replaced, now_ms, wall_ms, copier_ms, scrubbed_ms;
+    Mq__CopyLag lags[COPIES];
 };
+
+static void count_lag(const struct sums *n, const struct copy_user *u, Mq__CopyLag *lag)
+{
+    if (u->behind_ms != 0) {
+        uint64_t since_ms = n->wall_ms - (n->copier_ms - u->behind_ms);
+        lag->since_ms = lag->users == 0 || since_ms < lag->since_ms ? since_ms : lag->since_ms;
+        lag->users++;
+    }
+}
 
 static void count_user(void *arg, struct feed_user *u)
 {
@@ -21,6 +31,9 @@ static void count_user(void *arg, struct feed_user *u)
     }
     n->scrubbed_ms = !u->loaded && !u->unassigned && u->listed != 0 ? 0 : n->scrubbed_ms;
     n->inboxes_replaced += u->inbox_replaced;
+    for (unsigned to = 0; to < COPIES; to++) {
+        count_lag(n, &u->copy[to], &n->lags[to]);
+    }
     if (u->pending_since_ms != 0 && (n->oldest_ms == 0 || u->pending_since_ms < n->oldest_ms)) {
         n->oldest_ms = u->pending_since_ms;
     }
@@ -46,14 +59,22 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
 {
     const struct visit_world *w = s->world;
     const struct feed_config *c = w->config;
-    struct sums n = {.now_ms = uv_now(w->loop)};
+    struct sums n = {.now_ms = uv_now(w->loop),
+                     .wall_ms = clock_wall_ms(&clock_system),
+                     .copier_ms = clock_monotonic_ms(&clock_system)};
+    Mq__CopyLag *lags[COPIES];
     struct problems_box box;
     Mq__StoreFacts facts;
     static char version[] = FEED_VERSION;
-    uint64_t wall_ms = clock_wall_ms(&clock_system);
     Mq__FeedStatus m = MQ__FEED_STATUS__INIT;
     n.scrubbed_ms = s->sweep_end_ms;
+    for (unsigned to = 0; to < COPIES; to++) {
+        mq__copy_lag__init(lags[to] = &n.lags[to]);
+        lags[to]->store = (char *)c->copies[to].store;
+    }
     roster_each(s->roster, count_user, &n);
+    m.lags = lags;
+    m.n_lags = c->copies[COPY_THIRD].store[0] != '\0' ? COPIES : 0;
     m.scrubbed_ms = n.scrubbed_ms;
     m.host = (char *)c->host;
     m.site = (char *)c->site;
@@ -67,8 +88,8 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.sweep_end_ms = s->sweep_end_ms;
     m.sweep_took_ms = s->sweep_took_ms;
     m.sweep_interval_ms = s->interval_ms;
-    m.pending_since_ms = n.oldest_ms == 0 ? 0 : wall_ms - (n.now_ms - n.oldest_ms);
-    m.copy_to = (char *)c->copy_store;
+    m.pending_since_ms = n.oldest_ms == 0 ? 0 : n.wall_ms - (n.now_ms - n.oldest_ms);
+    m.copy_to = (char *)c->copies[COPY_PARTNER].store;
     m.copy_bytes_per_s = s->throttle != NULL ? throttle_rate(s->throttle, n.now_ms) : 0;
     m.copy_port = c->copy_port;
     m.inboxes_replaced = n.inboxes_replaced;
@@ -88,6 +109,9 @@ static void answered(struct call *c)
     if (a != NULL && a->settings_version >= s->settings_version) { /* a node may be behind */
         s->settings_version = a->settings_version;
         s->partner(s->world->arg, a->copy_to);
+    }
+    if (c->settings != NULL) {
+        s->revoked(s->world->arg, c->settings);
     }
 }
 

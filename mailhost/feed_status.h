@@ -14,9 +14,10 @@
 struct feed_status {
     const struct visit_world *world; /* borrowed, as the next two */
     struct roster *roster;
-    const struct store_facts *facts;            /* version 0: not known */
-    const struct throttle *throttle;            /* NULL, as the next one: this feed cannot copy */
+    const struct store_facts *facts; /* version 0: not known */
+    const struct throttle *throttle; /* of the partner. NULL, as the next one: no copying */
     void (*partner)(void *arg, const char *to); /* FeedAnswer.copy_to; arg is that of the world */
+    void (*revoked)(void *arg, const Mq__FeedAnswer *a);
     uint64_t settings_version;
     uv_timer_t timer;
     struct call call, last_call;

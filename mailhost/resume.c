@@ -19,14 +19,18 @@
 
 struct row {
     uint64_t digest;
-    uint32_t name_size, state_size;
+    uint16_t name_size;
+    uint16_t third; /* 1: the digest also holds for the third store */
+    uint32_t state_size;
 };
 
 /* It also depends on who has got the mail, and on what was copied. */
 static uint64_t checksum(const struct feed_config *c, const struct buffer *file)
 {
     uint64_t seed = hash_bytes(HASH_START, &c->cluster, sizeof(c->cluster));
-    seed = hash_bytes(seed, c->copy_store, strlen(c->copy_store) + 1);
+    for (const struct copy_target *t = c->copies; t < c->copies + COPIES; t++) {
+        seed = hash_bytes(seed, t->store, strlen(t->store) + 1);
+    }
     for (unsigned i = 0; i < c->copy_namespaces.n; i++) {
         const char *prefix = c->copy_namespaces.items[i];
         seed = hash_bytes(seed, prefix, strlen(prefix) + 1);
@@ -67,10 +71,11 @@ static uint32_t take_rows(const struct buffer *file, struct roster *roster)
         struct feed_user *u = roster_find(roster, name);
         if (u != NULL) {
             u->resumes = row.digest;
+            u->resumes_third = row.third != 0;
             users++;
         }
         if (u != NULL && row.state_size > 0) {
-            (void)buffer_append(&u->copy.dsync, name + row.name_size, row.state_size);
+            (void)buffer_append(&u->copy[COPY_PARTNER].dsync, name + row.name_size, row.state_size);
         }
     }
     return users;
@@ -84,7 +89,7 @@ void resume_read(struct resume *r, const struct feed_config *c, struct roster *r
         return;
     }
     bool valid = take_file(c->state, &file) && get_le64(file.data) == checksum(c, &file);
-    if (c->copy_store[0] != '\0') {
+    if (c->copies[COPY_PARTNER].store[0] != '\0') {
         log_info("event=copy.resumes users=%u then=\"each other user gets a run\"",
                  valid ? take_rows(&file, roster) : 0);
     }
@@ -105,22 +110,31 @@ static void add(struct writing *w, const void *data, size_t size)
     w->status = w->status == OK && size > 0 ? buffer_append(&w->file, data, size) : w->status;
 }
 
+static bool is_untouched(const struct copy_user *u)
+{
+    return u->state == COPY_IDLE && u->copied_ms == 0;
+}
+
 /* A visit tells the copier about its reports only when it ends. */
 static void add_user(void *arg, struct feed_user *u)
 {
     struct writing *w = arg;
-    bool untouched = u->resumes != 0 && u->copy.state == COPY_IDLE && u->copy.copied_ms == 0;
-    bool copied = u->resumes == 0 && u->state != USER_RUNNING && schedule_is_copied(&u->copy);
-    struct row row = {.digest = untouched ? u->resumes
-                                : copied  ? roster_digest(u)
-                                          : 0,
-                      .name_size = (uint32_t)strlen(u->name) + 1,
-                      .state_size = w->last ? (uint32_t)u->copy.dsync.size : 0};
+    const struct copy_user *third = &u->copy[COPY_THIRD];
+    bool untouched = u->resumes != 0 && is_untouched(&u->copy[COPY_PARTNER]);
+    bool copied =
+        u->resumes == 0 && u->state != USER_RUNNING && schedule_is_copied(&u->copy[COPY_PARTNER]);
+    struct row row = {
+        .digest = untouched ? u->resumes
+                  : copied  ? roster_digest(u)
+                            : 0,
+        .name_size = (uint16_t)(strlen(u->name) + 1),
+        .third = untouched ? u->resumes_third && is_untouched(third) : schedule_is_copied(third),
+        .state_size = w->last ? (uint32_t)u->copy[COPY_PARTNER].dsync.size : 0};
     u->in_resume_file = row.digest != 0;
     if (u->in_resume_file) {
         add(w, &row, sizeof(row));
         add(w, u->name, row.name_size);
-        add(w, u->copy.dsync.data, row.state_size);
+        add(w, u->copy[COPY_PARTNER].dsync.data, row.state_size);
     }
 }
 
@@ -142,7 +156,7 @@ static enum status replace_file(int directory, const struct buffer *file)
 void resume_write(struct resume *r, const struct feed_config *c, struct roster *roster, bool last)
 {
     struct writing w = {.last = last};
-    if (!r->read || c->state_directory[0] == '\0' || c->copy_store[0] == '\0') {
+    if (!r->read || c->state_directory[0] == '\0' || c->copies[COPY_PARTNER].store[0] == '\0') {
         return;
     }
     add(&w, &(uint64_t){0}, SUM_SIZE);

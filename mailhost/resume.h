@@ -6,9 +6,9 @@
  * so the file is written now and then, and is not synced. But a name or a subscription can change
  * back, and the digest with it. So the user leaves the file before a run copies such a change.
  *
- * After an orderly stop the file also has the states of dsync, so that the next change needs only a
- * short run. A state is wrong once another run has begun. So the feed removes the file from the
- * disk before it uses them.
+ * After an orderly stop the file also has the partner's states of dsync, so that the next change
+ * needs only a short run. A state is wrong once another run has begun. So the feed removes the file
+ * from the disk before it uses them.
  *
  * A file that is missing, damaged, or of another partner costs each user a run. The log says so. */
 #ifndef MQ_MAILHOST_RESUME_H

@@ -137,10 +137,11 @@ static void on_raised(struct dsync *d)
 static enum status raise_next(struct takeover_user *u)
 {
     const struct takeover_box *b = &u->boxes[u->facts.raised];
+    uint64_t room = u->takeover->homes->recovered ? TAKEOVER_ROOM_RECOVERED : TAKEOVER_ROOM;
     return dsync_start_raise(
         &u->lane->dsync, u->user->name, b->name,
-        (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, UINT32_MAX),
-        takeover_plan_number(b->modseq, b->others_modseq, INT64_MAX));
+        (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, room, UINT32_MAX),
+        takeover_plan_number(b->modseq, b->others_modseq, room, INT64_MAX));
 }
 
 /* ---- the new home ---- */

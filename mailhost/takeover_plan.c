@@ -31,11 +31,11 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
     }
 }
 
-uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t max)
+uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t room, uint64_t max)
 {
     if (own >= max || (own > others && own - others >= TAKEOVER_ROOM_MAX)) {
         return own;
     }
     uint64_t highest = own > others ? own : others;
-    return highest < max - TAKEOVER_ROOM ? highest + TAKEOVER_ROOM : max;
+    return highest < max - room ? highest + room : max;
 }

@@ -19,6 +19,8 @@
 #define TAKEOVER_ROOM UINT64_C(100000)
 /* Each try raises the numbers again. Tries that fail for weeks must not use up all UIDs. */
 #define TAKEOVER_ROOM_MAX (100 * TAKEOVER_ROOM)
+/* After `clusterctl recover` the old cluster may live on, and make takeovers of its own. */
+#define TAKEOVER_ROOM_RECOVERED (10 * TAKEOVER_ROOM)
 
 enum takeover_step {
     TAKEOVER_IDLE,
@@ -47,6 +49,6 @@ struct takeover_facts {
 enum takeover_step takeover_plan(const struct takeover_facts *f);
 /* The next UID or MODSEQ of a mailbox. own: what this store has. others: the highest that another
  * store has reported. The result is at most `max`, and never below `own`. */
-uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t max);
+uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t room, uint64_t max);
 
 #endif

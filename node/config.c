@@ -31,9 +31,6 @@ static const struct setting table[] = {
                    "this node's certificate (PEM)"),
     SETTING_STRING("tls", "key", struct config, key, NULL,
                    "private key of this node (PEM, readable by its owner only)"),
-    SETTING_STRING("tls", "revoked", struct config, revoked, "",
-                   "file with the serial numbers of revoked certificates, in hex, one on each "
-                   "line; empty: none"),
     SETTING_STRING("cluster", "bootstrap", struct config, bootstrap_file, NULL,
                    "the bootstrap file made by clusterctl init"),
     SETTING_INTEGER("limits", "connections_max", struct config, connections_max, "1000", 8, 60000,

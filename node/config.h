@@ -19,7 +19,6 @@ struct config {
     char socket[108];
     char notify_command[CONFIG_PATH_MAX]; /* empty: none */
     char ca[CONFIG_PATH_MAX], certificate[CONFIG_PATH_MAX], key[CONFIG_PATH_MAX];
-    char revoked[CONFIG_PATH_MAX]; /* empty: none */
     char bootstrap_file[CONFIG_PATH_MAX];
     char log_key[CONFIG_PATH_MAX]; /* empty: none */
     uint64_t connections_max, connections_per_certificate_max;

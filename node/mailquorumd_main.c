@@ -85,7 +85,8 @@ static int refuse(const char *message_id, const struct error *e)
     return may_pass(message_id) ? EXIT_TEMPORARY : EXIT_REFUSED;
 }
 
-static int run(const struct config *c)
+/* *anew: the node puts its data aside first; afterwards: it wants to run again in that way. */
+static int run(const struct config *c, bool *anew)
 {
     struct error e = {0};
     const char *id = "MQ-NODE-START";
@@ -94,14 +95,16 @@ static int run(const struct config *c)
         error_set(&e, STATUS_NO_MEMORY, "out of memory");
         return refuse(id, &e);
     }
-    if (node_open(n, c, &e, &id) != OK) {
+    if (node_open(n, c, *anew, &e, &id) != OK) {
+        *anew = false;
         (void)node_close(n); /* nothing was looked up yet */
         free(n);
         return refuse(id, &e);
     }
     int code = node_run(n);
     bool closed = node_close(n);
-    log_info("event=node.stopped code=%d", code);
+    *anew = n->self.anew;
+    log_info("event=node.stopped code=%d anew=%d", code, *anew);
     if (!closed) {
         _exit(code);
     }
@@ -146,5 +149,10 @@ int main(int argc, char **argv)
     }
     signal(SIGPIPE, SIG_IGN);
     env_catch_faults();
-    return run(&config);
+    int code;
+    bool anew = false;
+    do {
+        code = run(&config, &anew);
+    } while (anew);
+    return code;
 }

@@ -8,7 +8,6 @@
 #include <sys/resource.h>
 
 #include "base/log_line.h"
-#include "node/admin/assigner.h"
 #include "node/net/snapshot_link.h"
 #include "node/net/snapshot_session.h"
 #include "node/net/greeting.h"
@@ -91,7 +90,6 @@ static void on_snapshot_end(void *arg, struct snapshot_source *c)
 static void on_link_up(void *arg, node_id to)
 {
     struct node *n = arg;
-    link_send_layout(links_find(&n->links, to));
     feed_relay_greet(&n->service, to);
 }
 
@@ -140,6 +138,7 @@ static void on_layout(void *arg, const struct layout *before)
     if (links_follow(&n->links) != OK) {
         self_fail(&n->self, STATUS_NO_MEMORY, "MQ-MEMORY", "out of memory for a new node");
     }
+    certificates_follow(&n->certificates);
     shards_follow(&n->shards);
     bootstrap_start(&n->bootstrap);
 }
@@ -157,9 +156,6 @@ static void on_turn(void *arg)
         if (n->shards.by_id[i].leader_changed) {
             n->shards.by_id[i].leader_changed = false;
             service_leader_known(&n->service, i);
-            if (i == SHARD_DIRECTORY && n->shards.by_id[i].leads) {
-                assigner_resume(n->admin.assigner);
-            }
         }
     }
 }
@@ -341,6 +337,8 @@ static enum status open_host(struct node *n, struct error *e)
         .executor = executor_threads_executor(n->loop.threads),
         .random = &n->random,
         .clock = &clock_system,
+        .seal = layout_signs(&n->self) ? n->self.seal : NULL,
+        .log_key = n->layout.message->log_key,
         .election_timeout_ms = (uint32_t)c->election_timeout_ms,
         .heartbeat_ms = (uint32_t)c->heartbeat_ms,
         .segment_bytes = (uint32_t)c->segment_bytes,
@@ -460,7 +458,7 @@ enum status node_wire(struct node *n)
     return s == OK ? links_init(&n->links, &n->self, &link_operations, n) : s;
 }
 
-enum status node_open(struct node *n, const struct config *c, struct error *e,
+enum status node_open(struct node *n, const struct config *c, bool anew, struct error *e,
                       const char **out_message_id)
 {
     memset(n, 0, sizeof(*n));
@@ -479,7 +477,9 @@ enum status node_open(struct node *n, const struct config *c, struct error *e,
                                        .cluster = n->layout.cluster,
                                        .bootstrap_id = n->layout.id,
                                        .node = n->self.me->node,
-                                       .name = c->name};
+                                       .name = c->name,
+                                       .anew = anew,
+                                       .layout = n->layout.message};
     s = data_directory_open(&n->data, &d, out_message_id, e);
     if (s != OK) {
         return s;

@@ -19,6 +19,7 @@
 #include "node/data/bootstrap.h"
 #include "node/data/layout.h"
 #include "node/data/holdings.h"
+#include "node/net/greeting.h"
 #include "node/net/link.h"
 #include "node/net/listener.h"
 #include "proto/net/loop.h"
@@ -44,6 +45,7 @@ struct node {
     struct certificates certificates;
     struct bootstrap bootstrap;
     struct layout_watch layout_watch;
+    struct other_clusters others;
     struct steward steward;
     struct notifier notifier;
     struct links links;
@@ -69,6 +71,9 @@ static inline struct self node_facts(struct node *n)
     return (struct self){.config = &n->config,
                          .random = &n->random,
                          .layout = &n->layout,
+                         .others = &n->others,
+                         .revoked = &n->certificates.revoked,
+                         .layout_watch = &n->layout_watch,
                          .data = &n->data,
                          .loop = &n->loop,
                          .events = &n->events};
@@ -78,7 +83,7 @@ static inline struct self node_facts(struct node *n)
 enum status node_wire(struct node *n);
 /* Everything up to listening; refusals say message id and what to do. Errors: INVALID, NO_KEY,
  * WRONG_NODE, and those of the parts that it opens. */
-enum status node_open(struct node *n, const struct config *c, struct error *e,
+enum status node_open(struct node *n, const struct config *c, bool anew, struct error *e,
                       const char **out_message_id);
 /* Until a signal or a failure; the exit code. */
 int node_run(struct node *n);

@@ -24,8 +24,16 @@ static enum status on_hello(struct session *s, const struct frame *f)
     if (st != OK) {
         log_warn("event=peer.refused message=MQ-PEER-REFUSED certificate=%s address=%s text=\"%s\"",
                  s->identity.name, s->connection.address, e.text);
-        connection_close(&s->connection, st, "%s", e.text);
-        return st;
+        if ((st != STATUS_WRONG_NODE && st != STATUS_WRONG_CLUSTER) ||
+            s->identity.kind != TLS_NODE) {
+            connection_close(&s->connection, st, "%s", e.text);
+            return st;
+        }
+        /* Our hello tells a node that it was removed, or that its cluster was replaced. */
+        (void)greeting_send(s->self, &s->connection, 0, CHANNEL_CONTROL);
+        s->denied = true;
+        connection_finish(&s->connection, st, "it is no member");
+        return OK;
     }
     s->peer = g.node;
     s->incarnation = g.incarnation;
@@ -80,7 +88,7 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
 {
     struct node *n = s->arg;
     if (!s->greeted) {
-        return on_hello(s, f);
+        return s->denied ? OK : on_hello(s, f);
     }
     struct frame whole;
     if (f->kind == FRAME_DELTA) {
@@ -94,12 +102,14 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
     if (is_witness(s) && f->kind == FRAME_FORWARD) {
         return service_deny(s, f);
     }
-    if (is_witness(s) && (f->kind == FRAME_FEED || f->kind == FRAME_HINT ||
-                          (f->kind == FRAME_LAYOUT && !layout_signs(s->self)))) {
+    if (f->kind == FRAME_LAYOUT
+            ? !greeting_may_bring_layout(s->self, &s->identity)
+            : is_witness(s) && (f->kind == FRAME_FEED || f->kind == FRAME_HINT)) {
         return OK;
     }
     switch ((int)f->kind) {
         case FRAME_RAFT:
+        case FRAME_MARKS:
         case FRAME_READ_ROUND:
         case FRAME_READ_ACK:
         case FRAME_READ_INDEX:

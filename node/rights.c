@@ -137,6 +137,7 @@ static unsigned command_parties(Mq__Command__BodyCase body)
         case MQ__COMMAND__BODY_SETTING_SET:
         case MQ__COMMAND__BODY_USER_REMOVE:
         case MQ__COMMAND__BODY_USER_RENAME:
+        case MQ__COMMAND__BODY_USER_CHECK:
             return NODE;
         case MQ__COMMAND__BODY__NOT_SET:
         case _MQ__COMMAND__BODY__CASE_IS_INT_SIZE:
@@ -274,6 +275,7 @@ static unsigned admin_parties(const Mq__Admin *m)
         case MQ__ADMIN__BODY_USER_REMOVE:
         case MQ__ADMIN__BODY_USER_RENAME:
         case MQ__ADMIN__BODY_CONFIG_SET:
+        case MQ__ADMIN__BODY_REVOKE:
             return ADMINS;
         case MQ__ADMIN__BODY__NOT_SET:
         case _MQ__ADMIN__BODY__CASE_IS_INT_SIZE:

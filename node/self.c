@@ -15,3 +15,9 @@ void self_fail(struct self *self, enum status s, const char *message_id, const c
     self->failed = true;
     loop_stop(self->loop);
 }
+
+void self_begin_anew(struct self *self)
+{
+    self->failed = self->anew = true;
+    loop_stop(self->loop);
+}

@@ -12,7 +12,8 @@ else()
   set(MQ_ETC ${CMAKE_INSTALL_FULL_SYSCONFDIR}/mailquorum)
 endif()
 
-foreach(unit mailquorumd.service mailfeed.service mailfeed-helper.socket mailfeed-helper@.service)
+foreach(unit mailquorumd.service mailquorumd-backup.service mailquorumd-backup.timer
+             mailfeed.service mailfeed-helper.socket mailfeed-helper@.service)
   configure_file(packaging/systemd/${unit}.in ${PROJECT_BINARY_DIR}/packaging/${unit} @ONLY)
   install(FILES ${PROJECT_BINARY_DIR}/packaging/${unit} DESTINATION lib/systemd/system)
 endforeach()

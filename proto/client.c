@@ -319,7 +319,7 @@ static enum status hello_check(struct client *c, const Mq__ClientHello *hello)
     if (hello->cluster_id.len != sizeof(c->cluster.bytes)) {
         return fail(c, STATUS_MALFORMED, "the node's hello has no cluster id");
     }
-    if (!uuid_zero(&c->cluster_expected) &&
+    if (!uuid_zero(&c->cluster_expected) && !hello->succeeds &&
         memcmp(hello->cluster_id.data, c->cluster_expected.bytes, sizeof(c->cluster.bytes)) != 0) {
         return fail(c, STATUS_WRONG_CLUSTER, "the node belongs to another cluster");
     }
@@ -431,6 +431,11 @@ static enum status frames_read(struct client *c)
     return s == STATUS_BUSY ? OK : s;
 }
 
+bool client_met_witness(const struct client *c)
+{
+    return c->tls != NULL && tls_identity_is_witness(tls_peer(c->tls));
+}
+
 enum status client_receive(struct client *c, uint64_t now_ms, const uint8_t *data, size_t size)
 {
     c->now_ms = now_ms;
@@ -442,6 +447,9 @@ enum status client_receive(struct client *c, uint64_t now_ms, const uint8_t *dat
         return s == OK ? frames_read(c) : fail(c, s, status_text(s));
     }
     enum status s = tls_receive(c->tls, data, size, &c->in, &c->out);
+    if (client_met_witness(c)) {
+        return fail(c, STATUS_CLOSED, "it is a witness, and only data nodes are believed");
+    }
     enum status parsed = frames_read(c); /* what came before a failure counts */
     if (s != OK && parsed == OK) {
         return fail(c, s, tls_error_text(c->tls));

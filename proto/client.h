@@ -89,5 +89,7 @@ void client_disconnected(struct client *c, const char *why);
 bool client_ready(const struct client *c); /* hellos exchanged */
 /* An answer has an outcome, and a refusal has its reason. */
 bool client_outcome_ok(const Mq__ResponseHeader *h);
+/* The other side has the certificate of a witness. Nothing that it says is read. */
+bool client_met_witness(const struct client *c);
 
 #endif

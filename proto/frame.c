@@ -16,7 +16,7 @@ struct limits {
 #define KIB 1024u
 
 static const struct limits kinds[FRAME_KIND_COUNT] = {
-    [FRAME_PEER_HELLO] = {32 * KIB, 0},
+    [FRAME_PEER_HELLO] = {1 * KIB, 256 * KIB},
     [FRAME_RAFT] = {FRAME_HEADER_MAX, FRAME_PAYLOAD_MAX},
     [FRAME_READ_ROUND] = {256, 0},
     [FRAME_READ_ACK] = {256, 0},
@@ -29,6 +29,7 @@ static const struct limits kinds[FRAME_KIND_COUNT] = {
     [FRAME_FORWARD_RESPONSE] = {4 * KIB, FRAME_PAYLOAD_MAX},
     [FRAME_HINT] = {4 * KIB, 4 * KIB},
     [FRAME_FEED] = {64, 20 * KIB},
+    [FRAME_MARKS] = {64, 0},
     [FRAME_MAIL_BEGIN] = {2 * KIB, 0},
     [FRAME_MAIL_DATA] = {64, 256 * KIB},
     [FRAME_MAIL_END] = {1 * KIB, 0},

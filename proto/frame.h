@@ -15,9 +15,9 @@
 #define FRAME_HEAD_SIZE   8u
 #define FRAME_HEADER_MAX  60000u
 #define FRAME_PAYLOAD_MAX (4u * 1024u * 1024u)
-#define WIRE_VERSION      5u /* N and N+1 understand each other, but: */
+#define WIRE_VERSION      6u /* N and N+1 understand each other, but: */
 #define WIRE_VERSION_PEER \
-    5u /* the oldest whose nodes this one understands; raised when messages
+    6u /* the oldest whose nodes this one understands; raised when messages
                                 between nodes change so that the release before can't read them */
 
 enum frame_kind {
@@ -34,6 +34,7 @@ enum frame_kind {
     FRAME_FORWARD_RESPONSE = 11,
     FRAME_HINT = 12,       /* RequestHeader / ResponseHeader between peers; payload as theirs */
     FRAME_FEED = 13,       /* payload: FeedView, passed on to the other nodes */
+    FRAME_MARKS = 14,      /* raft/message.h */
     FRAME_MAIL_BEGIN = 15, /* proto/feed.proto; payload of DATA: what Dovecot says */
     FRAME_MAIL_DATA = 16,
     FRAME_MAIL_END = 17,

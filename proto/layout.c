@@ -30,6 +30,26 @@ Mq__LayoutMember *layout_member(const Mq__LayoutShard *shard, node_id node)
     return NULL;
 }
 
+bool layout_had_node(const Mq__Layout *f, const char *name)
+{
+    for (size_t i = 0; i < f->n_former_nodes; i++) {
+        if (strcmp(f->former_nodes[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool layout_succeeds(const Mq__Layout *f, ProtobufCBinaryData cluster_id)
+{
+    for (size_t i = 0; i < f->n_recovered_from; i++) {
+        if (binary_equal(f->recovered_from[i], cluster_id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool binary_equal(ProtobufCBinaryData a, ProtobufCBinaryData b)
 {
     return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);

@@ -9,6 +9,11 @@
 Mq__LayoutNode *layout_node(const Mq__Layout *f, node_id node);
 Mq__LayoutShard *layout_shard(const Mq__Layout *f, shard_id shard);
 Mq__LayoutMember *layout_member(const Mq__LayoutShard *shard, node_id node);
+/* True when a node of this name was removed once. */
+bool layout_had_node(const Mq__Layout *f, const char *name);
+#define LAYOUT_RECOVERIES_MAX 16u /* that a layout remembers */
+/* True when this cluster has taken the place of that one. */
+bool layout_succeeds(const Mq__Layout *f, ProtobufCBinaryData cluster_id);
 /* For its ids. */
 bool binary_equal(ProtobufCBinaryData a, ProtobufCBinaryData b);
 

@@ -49,18 +49,18 @@ struct layout_draft *layout_draft_new(const Mq__Layout *before)
     static const Mq__Layout nothing = MQ__LAYOUT__INIT;
     const Mq__Layout *f = before != NULL ? before : &nothing;
     struct layout_draft *d = calloc(1, sizeof(*d));
-    bool whole = d != NULL && f->n_former_witnesses <= FORMER_WITNESSES_MAX;
+    bool whole = d != NULL && f->n_former_nodes <= FORMER_NODES_MAX;
     if (whole) {
         d->message = *f;
         d->message.version += before != NULL;
         d->message.reason = d->reason;
         d->message.nodes = d->node_list;
         d->message.shards = d->shard_list;
-        d->message.former_witnesses = d->former_witnesses;
+        d->message.former_nodes = d->former_nodes;
         d->message.n_nodes = d->message.n_shards = 0;
     }
-    for (size_t i = 0; whole && i < f->n_former_witnesses; i++) {
-        d->former_witnesses[i] = f->former_witnesses[i];
+    for (size_t i = 0; whole && i < f->n_former_nodes; i++) {
+        d->former_nodes[i] = f->former_nodes[i];
     }
     for (size_t i = 0; whole && i < f->n_nodes; i++) {
         whole = put_node(d, f->nodes[i]) != NULL;
@@ -121,8 +121,8 @@ void layout_draft_set_role(struct layout_draft *d, Mq__LayoutShard *shard, node_
 void layout_draft_remove_node(struct layout_draft *d, node_id node)
 {
     Mq__Layout *f = &d->message;
-    if (d->nodes[node].role == ROLE_WITNESS && f->n_former_witnesses < FORMER_WITNESSES_MAX) {
-        d->former_witnesses[f->n_former_witnesses++] = d->nodes[node].name;
+    if (!layout_had_node(f, d->nodes[node].name) && f->n_former_nodes < FORMER_NODES_MAX) {
+        d->former_nodes[f->n_former_nodes++] = d->nodes[node].name;
     }
     for (size_t i = 0; i < f->n_shards; i++) {
         Mq__LayoutShard *s = f->shards[i];

@@ -6,7 +6,7 @@
 #include "base/random.h"
 #include "proto/layout.h"
 
-#define FORMER_WITNESSES_MAX 256
+#define FORMER_NODES_MAX 256
 
 struct layout_draft {
     Mq__Layout message;
@@ -16,7 +16,7 @@ struct layout_draft {
     Mq__LayoutShard shards[SHARDS_MAX], *shard_list[SHARDS_MAX];
     Mq__LayoutMember members[SHARDS_MAX][NODES_MAX + 1], *member_list[SHARDS_MAX][NODES_MAX];
     char *preference[SHARDS_MAX][NODES_MAX];
-    char *former_witnesses[FORMER_WITNESSES_MAX];
+    char *former_nodes[FORMER_NODES_MAX];
 };
 
 /* The next version of `before`, or with NULL an empty first one. Returns NULL without memory, and

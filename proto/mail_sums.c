@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/identity.h"
+#include "proto/record_age.h"
 
 static struct mail_sum *sum_of(struct mail_sum *list, unsigned *n, const char *site,
                                const char *store)
@@ -73,4 +74,58 @@ struct copy_rate mail_sums_rate(const Mq__StatusView *v, const char *site, const
     r.eta_known = bytes_left > 0 && r.bytes_per_s >= MAIL_ETA_BYTES_PER_S_MIN;
     r.eta_ms = r.eta_known ? bytes_left / r.bytes_per_s * 1000 : 0;
     return r;
+}
+
+static const Mq__SiteHolding *holding_of(const Mq__ShardView *shard, const char *store)
+{
+    static const Mq__SiteHolding nothing;
+    for (size_t i = 0; i < shard->n_sites; i++) {
+        if (strcmp(shard->sites[i]->store, store) == 0) {
+            return shard->sites[i];
+        }
+    }
+    return &nothing;
+}
+
+/* The store may also have messages that the other one lacks, so the difference is a lower limit. */
+static uint64_t lacks_of(const Mq__ShardView *shard, const char *store, const char *other)
+{
+    const Mq__SiteHolding *own = holding_of(shard, store), *its = holding_of(shard, other);
+    uint64_t shared = own->messages - own->sole_messages;
+    return its->messages > shared + its->sole_messages ? its->messages - shared
+                                                       : its->sole_messages;
+}
+
+static const Mq__CopyLag *lag_towards(const Mq__FeedStatus *f, const char *store)
+{
+    for (size_t i = 0; i < f->n_lags; i++) {
+        if (strcmp(f->lags[i]->store, store) == 0) {
+            return f->lags[i];
+        }
+    }
+    return NULL;
+}
+
+struct copy_lag mail_sums_lag(const Mq__StatusView *v, const char *store)
+{
+    struct copy_lag all = {0};
+    uint64_t lacks[SHARDS_MAX] = {0};
+    size_t shards = v->n_shards < SHARDS_MAX ? v->n_shards : SHARDS_MAX;
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        const Mq__FeedStatus *f = v->feeds[i]->status;
+        const Mq__CopyLag *lag = lag_towards(f, store);
+        if (lag != NULL && lag->users > 0 && !v->feeds[i]->silent) {
+            uint64_t ms = record_ms_since(v, lag->since_ms);
+            all.users += lag->users;
+            all.ms = ms > all.ms ? ms : all.ms;
+        }
+        for (size_t k = 0; lag != NULL && k < shards; k++) {
+            uint64_t n = lacks_of(v->shards[k], store, f->store);
+            lacks[k] = n > lacks[k] ? n : lacks[k];
+        }
+    }
+    for (size_t k = 0; k < shards; k++) {
+        all.messages += lacks[k];
+    }
+    return all;
 }

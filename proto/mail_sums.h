@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 
+#include "base/cluster_settings.h"
 #include "proto/api.pb-c.h"
 
 #define MAIL_SUMS_MAX 128u /* sites, and stores; the last sum takes all further ones */
@@ -37,5 +38,19 @@ struct copy_rate {
 /* store: NULL for all. */
 struct copy_rate mail_sums_rate(const Mq__StatusView *v, const char *site, const char *store,
                                 uint64_t bytes_left);
+
+/* NULL: the feed copies to no third store. */
+static inline const char *mail_sums_third(const Mq__FeedStatus *f)
+{
+    return f->n_lags == COPIES ? f->lags[COPY_THIRD]->store : NULL;
+}
+
+/* How far one of three stores is behind the others. The sums above cannot say that: a message no
+ * longer waits there when any two stores have it. */
+struct copy_lag {
+    uint64_t users, ms; /* as the feeds of the other stores say; ms is of the oldest change */
+    uint64_t messages;  /* that it lacks at least, as the record says */
+};
+struct copy_lag mail_sums_lag(const Mq__StatusView *v, const char *store);
 
 #endif

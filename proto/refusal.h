@@ -144,7 +144,8 @@
     X(MOVE_UNSETTLED, CONFLICT,                                                                    \
       "the stores of the user must be equal first. See clusterctl mailbox list and held list")     \
     X(MOVE_SILENT, CONFLICT, "a store of the user is silent. See clusterctl store list")           \
-    X(STORE_STRANGER, CONFLICT, "this store is not the user's home, its partner or the next home")
+    X(STORE_STRANGER, CONFLICT, "this store is not the user's home, its partner or the next home") \
+    X(USER_FENCED, STALE_TOKEN, "the directory has another leader now")
 
 enum refusal {
     REFUSAL_NONE,

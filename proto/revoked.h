@@ -1,37 +1,30 @@
-/* The list of revoked certificates: a text file with one serial number in each line.
+/* The certificates that the cluster refuses (mq.Revocation). The layout has the list, nodes pass it
+ * to the feeds, and each program keeps it on its disk.
  *
- * Serials are hexadecimal, as `openssl x509 -noout -serial` prints them, with or without "serial=".
- * A "#" begins a comment. The file has no secrets, so anybody may read it. One malformed line makes
- * the whole file unusable: a misprint must not let anybody in. */
+ * An entry names a holder and a time, and no serial number. So it covers each certificate that the
+ * holder has got until then, also those of which nobody has kept a copy. Entries are never removed,
+ * so two lists can be merged in any order. */
 #ifndef MQ_PROTO_REVOKED_H
 #define MQ_PROTO_REVOKED_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "proto/command.pb-c.h"
+#include "proto/tls.h"
 
-#include "base/error.h"
+#define REVOKED_MAX 512u
 
-#define SERIAL_BYTES_MAX       20u /* RFC 5280 */
-#define REVOKED_MAX            8192u
-#define REVOKED_FILE_BYTES_MAX (1024u * 1024u)
-
-struct serial {
-    uint8_t bytes[SERIAL_BYTES_MAX]; /* big endian, zeros before it */
-};
-
+/* Zeroed: empty. It points into itself, so it must not be moved. */
 struct revoked {
-    struct serial *serials; /* owned; NULL: none */
-    unsigned n;
+    size_t n;
+    Mq__Revocation *list[REVOKED_MAX];
+    Mq__Revocation items[REVOKED_MAX];
+    char names[REVOKED_MAX][NAME_MAX_BYTES + 1];
 };
 
-void revoked_deinit(struct revoked *r);
-/* Replaces the list in *r. INVALID names the line; other failures are TOO_BIG, NO_MEMORY, or the
- * reason why the file can't be read. After a failure *r is as it was. */
-enum status revoked_read(const char *file, struct revoked *r, struct error *e);
-/* The same from the text of a file, into a new list. Errors: INVALID, TOO_BIG or NO_MEMORY. */
-enum status revoked_parse(const char *text, size_t size, struct revoked *out_r, struct error *e);
-/* `serial` has the bytes of the number as the certificate has them. */
-bool revoked_has(const struct revoked *r, const uint8_t *serial, size_t size);
+bool revocation_valid(const Mq__Revocation *r);
+/* Certificates of this holder that begin before the returned Unix time are revoked. 0: none is. */
+uint64_t revoked_before_ms(Mq__Revocation *const *list, size_t n, uint32_t kind, const char *name);
+/* Copies it. EXISTS: the list covers it already. Also INVALID or FULL. */
+enum status revoked_add(struct revoked *r, const Mq__Revocation *more);
+bool revoked_has(const struct revoked *r, const struct tls_identity *certificate);
 
 #endif

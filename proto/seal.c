@@ -3,10 +3,12 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/must.h"
 #include "proto/batch.h"
 #include "proto/seal_cipher.h"
 #include "proto/tls_key_file.h"
@@ -245,6 +247,27 @@ void seal_free(struct seal *s)
     free(s);
 }
 
+/* ---- files ---- */
+
+enum status seal_file_cipher(const struct seal *s, uint64_t id, struct bytes salt,
+                             struct seal_cipher *out_c)
+{
+    static const uint8_t purpose[] = "mailquorum file 1";
+    const struct seal_key *k = find(s, id);
+    uint8_t of_files[SEAL_KEY_SIZE], key[SEAL_KEY_SIZE];
+    if (k == NULL) {
+        return STATUS_NO_KEY;
+    }
+    bool done =
+        HMAC(EVP_sha256(), k->cipher.key, SEAL_KEY_SIZE, purpose, sizeof(purpose), of_files,
+             NULL) != NULL &&
+        HMAC(EVP_sha256(), of_files, sizeof(of_files), salt.data, salt.size, key, NULL) != NULL &&
+        seal_cipher_init(out_c, key) == OK;
+    OPENSSL_cleanse(of_files, sizeof(of_files));
+    OPENSSL_cleanse(key, sizeof(key));
+    return done ? OK : STATUS_NO_MEMORY;
+}
+
 /* ---- signatures ---- */
 
 bool seal_sign(const struct seal *s, uint64_t id, struct bytes text,
@@ -266,4 +289,31 @@ bool seal_verify(const struct seal *s, uint64_t id, struct bytes text, struct by
     uint8_t right[SEAL_SIGNATURE_SIZE];
     return signature.size == sizeof(right) && seal_sign(s, id, text, right) &&
            CRYPTO_memcmp(right, signature.data, sizeof(right)) == 0;
+}
+
+bool seal_tag(const struct seal *s, uint64_t id, struct bytes head, struct bytes payload,
+              uint8_t out[SEAL_TAG_BYTES])
+{
+    uint8_t text[1 + SHA256_DIGEST_LENGTH + SEAL_HEAD_BYTES_MAX] = {0}; /* no field has number 0 */
+    uint8_t signature[SEAL_SIGNATURE_SIZE] = {0};
+    must(head.size <= SEAL_HEAD_BYTES_MAX);
+    memcpy(text + 1 + SHA256_DIGEST_LENGTH, head.data, head.size);
+    bool done =
+        EVP_Digest(payload.data, payload.size, text + 1, NULL, EVP_sha256(), NULL) == 1 &&
+        seal_sign(s, id, (struct bytes){text, 1 + SHA256_DIGEST_LENGTH + head.size}, signature);
+    memcpy(out, signature, SEAL_TAG_BYTES);
+    return done;
+}
+
+bool seal_tag_equal(const uint8_t a[SEAL_TAG_BYTES], const uint8_t b[SEAL_TAG_BYTES])
+{
+    return CRYPTO_memcmp(a, b, SEAL_TAG_BYTES) == 0;
+}
+
+uint64_t seal_mac(struct bytes key, struct bytes text)
+{
+    uint8_t mac[SHA256_DIGEST_LENGTH];
+    bool done =
+        HMAC(EVP_sha256(), key.data, (int)key.size, text.data, text.size, mac, NULL) != NULL;
+    return done ? get_le64(mac) : 0;
 }

@@ -48,6 +48,12 @@ enum status seal_key_new(struct random *random, char out_line[SEAL_KEY_LINE_BYTE
 uint64_t seal_id(const struct seal *s);
 bool seal_has(const struct seal *s, uint64_t id);
 
+struct seal_cipher;
+/* A cipher for one file. Its key is derived from the key `id` and from `salt`, and opens no log
+ * entry. The caller ends it with seal_cipher_deinit(). Errors: NO_KEY or NO_MEMORY. */
+enum status seal_file_cipher(const struct seal *s, uint64_t id, struct bytes salt,
+                             struct seal_cipher *out_c);
+
 bool seal_closed(struct bytes batch);
 /* *out_sealed: a new block. Errors: NO_MEMORY. */
 enum status seal_close(const struct seal *s, struct seal_place place, struct bytes batch,
@@ -62,5 +68,15 @@ enum status seal_open(const struct seal *s, struct seal_place place, struct byte
 bool seal_sign(const struct seal *s, uint64_t id, struct bytes text,
                uint8_t out[SEAL_SIGNATURE_SIZE]);
 bool seal_verify(const struct seal *s, uint64_t id, struct bytes text, struct bytes signature);
+/* The same MAC over a head and a payload of any size, cut to 128 bits. It is never the signature of
+ * a protobuf message. */
+#define SEAL_TAG_BYTES      16u
+#define SEAL_HEAD_BYTES_MAX 64u
+bool seal_tag(const struct seal *s, uint64_t id, struct bytes head, struct bytes payload,
+              uint8_t out[SEAL_TAG_BYTES]);
+/* Takes the same time for all tags. */
+bool seal_tag_equal(const uint8_t a[SEAL_TAG_BYTES], const uint8_t b[SEAL_TAG_BYTES]);
+/* HMAC-SHA-256 under a key of the caller, cut to 64 bits. 0 without memory. */
+uint64_t seal_mac(struct bytes key, struct bytes text);
 
 #endif

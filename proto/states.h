@@ -21,8 +21,11 @@ enum shard_state {
 enum node_state {
     NODE_RUNNING,
     NODE_STOPPING,
-    NODE_BOOTSTRAPPING, /* the details say what it awaits */
-    NODE_EMPTIED        /* it has lost its data directory, and must be replaced */
+    NODE_BOOTSTRAPPING,   /* the details say what it awaits */
+    NODE_EMPTIED,         /* it has lost its data directory, and must be replaced */
+    NODE_WENT_BACK,       /* to an older state, and must be replaced */
+    NODE_WENT_BACK_VOTED, /* the same, and it has voted before it was told */
+    NODE_RETIRED          /* `clusterctl recover` has taken its logs */
 };
 
 /* How far a node takes part in its shards. */

@@ -31,6 +31,8 @@
 #include "proto/revoked.h"
 #include "proto/tls_key_file.h"
 
+#define SERIAL_BYTES_MAX 20u /* RFC 5280 */
+
 #define RECORD_PLAIN_MAX     16384u
 #define RECORD_OVERHEAD_MAX  64u
 #define PEER_CHAIN_BYTES_MAX 32768
@@ -198,13 +200,24 @@ static const char *identity_read(X509 *x, struct tls_identity *out_identity)
     return why;
 }
 
-static bool is_revoked(const struct tls_context *c, const X509 *x, const struct tls_identity *whose,
+enum status tls_identity_read(const char *file, struct tls_identity *out_i, struct error *e)
+{
+    FILE *f = fopen(file, "re");
+    if (f == NULL) {
+        return error_set(e, status_from_errno(errno), "%s: %s", file, strerror(errno));
+    }
+    X509 *x = PEM_read_X509(f, NULL, NULL, NULL);
+    const char *why = x != NULL ? identity_read(x, out_i) : "it has no certificate";
+    X509_free(x);
+    (void)fclose(f);
+    ERR_clear_error();
+    return why == NULL ? OK : error_set(e, STATUS_INVALID, "%s: %s", file, why);
+}
+
+static bool is_revoked(const struct tls_context *c, const struct tls_identity *whose,
                        char out_text[TLS_REVOKED_TEXT_SIZE])
 {
-    const ASN1_INTEGER *serial = X509_get0_serialNumber(x);
-    const uint8_t *bytes = ASN1_STRING_get0_data(serial);
-    int size = ASN1_STRING_length(serial);
-    if (c->revoked == NULL || size < 0 || !revoked_has(c->revoked, bytes, (size_t)size)) {
+    if (c->revoked == NULL || !revoked_has(c->revoked, whose)) {
         return false;
     }
     snprintf(out_text, TLS_REVOKED_TEXT_SIZE,
@@ -219,7 +232,7 @@ static const char *peer_refusal(struct tls *t, X509 *x, int *out_error)
 {
     const char *why = identity_read(x, &t->peer);
     *out_error = X509_V_ERR_APPLICATION_VERIFICATION;
-    if (why == NULL && is_revoked(t->context, x, &t->peer, t->refusal_text)) {
+    if (why == NULL && is_revoked(t->context, &t->peer, t->refusal_text)) {
         *out_error = X509_V_ERR_CERT_REVOKED;
         return t->refusal_text;
     }
@@ -349,7 +362,7 @@ static enum status own_check(struct tls_context *c, const char *path, struct err
     X509_STORE_CTX_free(store);
     const char *why = s == OK ? identity_read(x, &c->identity) : NULL;
     if (why != NULL) {
-        s = error_set(e, STATUS_TLS, "certificate %s: %s. What to do: clusterctl cert issue", path,
+        s = error_set(e, STATUS_TLS, "certificate %s: %s. What to do: clusterctl cert renew", path,
                       why);
     }
     return s;
@@ -421,8 +434,8 @@ enum status tls_context_revoke(struct tls_context *c, const struct revoked *list
 {
     char text[TLS_REVOKED_TEXT_SIZE];
     c->revoked = list;
-    if (is_revoked(c, SSL_CTX_get0_certificate(c->ctx), &c->identity, text)) {
-        return error_set(e, STATUS_TLS, "%s. What to do: clusterctl cert issue", text);
+    if (is_revoked(c, &c->identity, text)) {
+        return error_set(e, STATUS_TLS, "%s. What to do: clusterctl cert renew", text);
     }
     return OK;
 }
@@ -557,7 +570,7 @@ static enum status handshake(struct tls *t)
     if (SSL_get_verify_result(t->ssl) != X509_V_OK || t->peer.kind == TLS_NOBODY) {
         return end(t, STATUS_TLS, "the other side showed no valid certificate");
     }
-    if (tls_revoked(t, t->refusal_text)) { /* the list was read again since the certificate came */
+    if (tls_revoked(t, t->refusal_text)) { /* the list has grown since the certificate came */
         return end(t, STATUS_TLS, t->refusal_text);
     }
     t->ready = true;
@@ -659,7 +672,7 @@ const struct tls_identity *tls_peer(const struct tls *t)
 bool tls_revoked(const struct tls *t, char out_text[TLS_REVOKED_TEXT_SIZE])
 {
     const X509 *x = SSL_get0_peer_certificate(t->ssl);
-    return x != NULL && is_revoked(t->context, x, &t->peer, out_text);
+    return x != NULL && is_revoked(t->context, &t->peer, out_text);
 }
 
 bool tls_expired(const struct tls *t, uint64_t wall_ms)

@@ -25,7 +25,7 @@ enum tls_identity_kind { TLS_NOBODY = 0, TLS_NODE, TLS_HOST, TLS_OPERATOR };
 struct tls_identity {
     enum tls_identity_kind kind;
     char name[NAME_MAX_BYTES + 1];
-    char role[16];                  /* operators: viewer | operator | admin */
+    char role[16];                  /* operators: viewer | operator | admin; nodes: witness | "" */
     char site[NAME_MAX_BYTES + 1];  /* hosts: where it stands */
     char store[NAME_MAX_BYTES + 1]; /* hosts: the mail store that it serves */
     uint64_t expires_ms;            /* Unix time of notAfter */
@@ -35,7 +35,8 @@ struct tls_identity {
 
 /* Reads the URI of the SAN, and writes it. Pure.
  *
- *     mq://node/NAME   mq://host/NAME?site=SITE&store=STORE   mq://operator/NAME?role=ROLE
+ *     mq://node/NAME   mq://node/NAME?role=witness
+ *     mq://host/NAME?site=SITE&store=STORE   mq://operator/NAME?role=ROLE
  *
  * Names are [a-z0-9.-], 1 to NAME_MAX_BYTES. Any other form is false or INVALID. An operator
  * without a role is a viewer. A host without site and store speaks for no store. expires_ms and
@@ -44,6 +45,11 @@ bool tls_identity_parse(const char *uri, size_t size, struct tls_identity *out_i
 #define TLS_URI_MAX 256
 enum status tls_identity_format(const struct tls_identity *identity, char uri[TLS_URI_MAX]);
 const char *tls_identity_kind_name(enum tls_identity_kind kind);
+enum tls_identity_kind tls_identity_kind_of(const char *name); /* TLS_NOBODY: there is none */
+#define TLS_WITNESS "witness"
+bool tls_identity_is_witness(const struct tls_identity *i);
+/* Of a PEM file. It checks no signature. Errors: NOT_FOUND, PERMISSION or INVALID. */
+enum status tls_identity_read(const char *file, struct tls_identity *out_i, struct error *e);
 /* The author of a command (proto/batch.h) as text: "operator/li serial=5A0F", or "-" for the leader
  * itself. */
 struct author;
@@ -59,7 +65,7 @@ enum status tls_context_new(const char *ca_file, const char *certificate_file, c
 /* Sessions hold a reference, so the memory stays until the last of them is freed. */
 void tls_context_free(struct tls_context *c);
 /* From now on all sessions of this context refuse the certificates on the list. The list is
- * borrowed. Its owner may read it again at any time, and must then end the sessions that
+ * borrowed. Its owner may add to it at any time, and must then end the sessions that
  * tls_revoked() finds. TLS when our own certificate is on the list. */
 struct revoked;
 enum status tls_context_revoke(struct tls_context *c, const struct revoked *list, struct error *e);

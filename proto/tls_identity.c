@@ -16,6 +16,20 @@ const char *tls_identity_kind_name(enum tls_identity_kind kind)
     return (unsigned)kind <= TLS_OPERATOR ? kind_names[kind] : kind_names[TLS_NOBODY];
 }
 
+enum tls_identity_kind tls_identity_kind_of(const char *name)
+{
+    enum tls_identity_kind kind = TLS_OPERATOR;
+    while (kind != TLS_NOBODY && strcmp(kind_names[kind], name) != 0) {
+        kind--;
+    }
+    return kind;
+}
+
+bool tls_identity_is_witness(const struct tls_identity *i)
+{
+    return i->kind == TLS_NODE && i->role[0] != '\0';
+}
+
 struct reader {
     const char *at;
     size_t size;
@@ -81,6 +95,8 @@ bool tls_identity_parse(const char *uri, size_t size, struct tls_identity *out_i
     } else if (ok && i.kind == TLS_OPERATOR) {
         memcpy(i.role, "viewer", sizeof("viewer"));
         ok = r.size == 0 || (skip(&r, "?role=") && take_role(&r, i.role));
+    } else if (ok && i.kind == TLS_NODE && skip(&r, "?role=" TLS_WITNESS)) {
+        memcpy(i.role, TLS_WITNESS, sizeof(TLS_WITNESS));
     }
     if (!ok || r.size > 0) {
         return false;
@@ -93,7 +109,7 @@ enum status tls_identity_format(const struct tls_identity *i, char uri[TLS_URI_M
 {
     char text[TLS_URI_MAX], rest[TLS_URI_MAX] = "";
     struct tls_identity back = {0};
-    if (i->kind == TLS_OPERATOR) {
+    if (i->kind == TLS_OPERATOR || tls_identity_is_witness(i)) {
         snprintf(rest, sizeof(rest), "?role=%s", i->role);
     } else if (i->kind == TLS_HOST && (i->site[0] != '\0' || i->store[0] != '\0')) {
         snprintf(rest, sizeof(rest), "?site=%s&store=%s", i->site, i->store);

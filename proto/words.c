@@ -54,9 +54,10 @@ static const char *const problem_ids[] = {
 #define LOOK_AT_COPY                                                                      \
     "the feed tries again, each time later, up to 5 minutes. It also looks for messages " \
     "that Dovecot cannot read, and leaves them out"
-#define BIND_FEED                                                                               \
-    "a backup was restored, and one mail host still follows the old cluster. Bind its feed to " \
-    "the new one: docs/members.md, Restore a backup"
+#define BIND_FEED                                                                                 \
+    "one mail host still follows the cluster from before a restore or clusterctl recover. After " \
+    "recover, add a node of its site (clusterctl member add). After a restore, see "              \
+    "docs/runbook.md"
 #define GIVE_BACK                                                                       \
     "clusterctl status says what is used up. clusterctl store forget and queue forget " \
     "remove what is gone"
@@ -241,7 +242,7 @@ static const struct problem_row {
     {PROBLEM_COPY, CAUSE_NONE,
      "the mail of this user is not copied to store %n: %u tries in a row failed: %n", LOOK_AT_COPY},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DONE,
-     "some mail of this user is at this site only, although it was copied to store %n",
+     "store %n lacks some mail of this user, although it was copied there",
      "the copy has probably lost these messages: clusterctl repair USER --plan. The log of "
      "Dovecot on both hosts names other reasons"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NO_HOME,
@@ -286,7 +287,7 @@ static const struct problem_row {
      "%u {message is damaged:|messages are damaged. One is} UID %u in mailbox %n. The other site "
      "has another text, and it is not known which one is right",
      "read it at both sites with doveadm fetch. Then: clusterctl repair USER --good STORE --plan"},
-    {PROBLEM_COPY_FEED, CAUSE_NONE, "no mail is copied: the feed of store %n does not answer at %n",
+    {PROBLEM_COPY_FEED, CAUSE_NONE, "no mail is copied to store %n: its feed does not answer at %n",
      "check that mailfeed runs there, and that the firewall lets this host "
      "through"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_OTHER_CLUSTER,
@@ -454,11 +455,15 @@ void words_of_replica(uint32_t state, uint32_t fetched_percent, const char *deta
 
 void words_of_node(uint32_t state, const char *details, struct sentence *out_s)
 {
-    if (state == NODE_RUNNING || state == NODE_STOPPING) {
-        sentence_add(out_s, state == NODE_RUNNING ? "ok" : "stopping");
-    } else {
-        sentence_add(out_s, "%s", details);
-    }
+    static const char *const words[] = {[NODE_RUNNING] = "ok",
+                                        [NODE_STOPPING] = "stopping",
+                                        [NODE_BOOTSTRAPPING] = "waiting for the others",
+                                        [NODE_EMPTIED] = "its data directory is empty",
+                                        [NODE_WENT_BACK] = "WENT BACK",
+                                        [NODE_WENT_BACK_VOTED] = "WENT BACK",
+                                        [NODE_RETIRED] = "RETIRED"};
+    bool told = details[0] != '\0' && state > NODE_STOPPING;
+    sentence_add(out_s, "%s", told || state > NODE_RETIRED ? details : words[state]);
 }
 
 void words_of_lag(uint32_t course, uint64_t eta_ms, struct sentence *out_s)

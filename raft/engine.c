@@ -1,4 +1,4 @@
-/* Drives libraft's raft_step() for one shard replica, by the rules U1 to U22 of
+/* Drives libraft's raft_step() for one shard replica, by the rules U1 to U23 of
  * docs/design/engine.md.
  *
  * Normal path: an event comes in -> workarounds refuse, change or cut everything that is malformed
@@ -376,7 +376,7 @@ enum status engine_submit(struct engine *e, uint64_t now_ms, const struct engine
     if (engine_role_of(e) != ENGINE_LEADER) {
         return STATUS_NOT_LEADER;
     }
-    if (e->raft.leader_state.transferee != 0) {
+    if (e->raft.leader_state.transferee != 0 || e->options.witness) {
         return STATUS_BUSY;
     }
     if (n == 0) {
@@ -411,7 +411,7 @@ enum status engine_submit(struct engine *e, uint64_t now_ms, const struct engine
 
 bool engine_needs_barrier(const struct engine *e)
 {
-    return e->started && workaround_noop_missing(&e->raft);
+    return e->started && !e->options.witness && workaround_noop_missing(&e->raft);
 }
 
 enum status engine_transfer(struct engine *e, uint64_t now_ms, uint64_t to_replica)

@@ -26,7 +26,7 @@
 #include "base/buffer.h"
 #include "base/identity.h"
 #include "base/status.h"
-#include "raft/log.h" /* enum entry_type only */
+#include "raft/log.h" /* the type and the tag of an entry only */
 
 struct engine;
 
@@ -74,6 +74,7 @@ struct engine_entry {
     uint64_t term;
     enum entry_type type;
     struct block *payload; /* counted elsewhere; borrowed here; NULL = empty */
+    struct entry_tag tag;  /* only carried along */
 };
 
 struct engine_message {
@@ -140,6 +141,7 @@ struct engine_options {
     uint32_t heartbeat_ms;        /* 50 */
     uint32_t inflight_max;        /* 256 */
     uint64_t seed;
+    bool witness; /* it appends nothing when it leads, not even a barrier (U23) */
     void (*carry_out)(void *arg, const struct engine_update *u);
     void *arg;
 };
@@ -188,9 +190,9 @@ enum status engine_snapshot_taken(struct engine *e, uint64_t now_ms,
 enum status engine_configuration_committed(struct engine *e, uint64_t now_ms, uint64_t index,
                                            struct bytes configuration);
 /* Leader only. Submits entries as one batch; payloads are borrowed. NOT_LEADER; BUSY during a
- * transfer; FULL when last - commit would exceed inflight_max (U15). A change must come alone
- * (F14), differ in one member and keep their order, else INVALID. It is BUSY while another change
- * is not confirmed, or no entry of the own term is committed (NOOP). */
+ * transfer, and at a witness; FULL when last - commit would exceed inflight_max (U15). A change
+ * must come alone (F14), differ in one member and keep their order, else INVALID. It is BUSY while
+ * another change is not confirmed, or no entry of the own term is committed (NOOP). */
 enum status engine_submit(struct engine *e, uint64_t now_ms, const struct engine_entry *entries,
                           uint32_t n);
 /* True when we lead and the last entry is not of our own term: submit one ENTRY_BARRIER (F12). */

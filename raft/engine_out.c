@@ -258,11 +258,16 @@ static enum status report(struct engine *e, struct raft_update *from, const stru
 enum status engine_step_run(struct engine *e, struct engine_step *s)
 {
     struct raft_update update = {.flags = 0};
-    int rv;
+    uint64_t commit = e->raft.commit_index;
+    /* U23: a new leader that takes its whole log for committed appends no barrier. */
+    bool may_win = e->options.witness && s->event.type == RAFT_RECEIVE &&
+                   s->event.receive.message->type == RAFT_REQUEST_VOTE_RESULT;
 
     must(!e->stepping);
     s->event.time = e->now;
-    rv = raft_step(&e->raft, &s->event, &update);
+    e->raft.commit_index = may_win ? workaround_last_index(&e->raft) : commit;
+    int rv = raft_step(&e->raft, &s->event, &update);
+    e->raft.commit_index = may_win ? commit : e->raft.commit_index;
     return rv != 0 ? status_from_raft(rv) : report(e, &update, s);
 }
 

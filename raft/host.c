@@ -105,6 +105,11 @@ enum status host_open(const struct host_options *o, struct host **out_host, stru
         return s;
     }
     h->durable = log_durable_sequence(h->log);
+    s = host_marks_open(h, e);
+    if (s != OK) {
+        host_close(h);
+        return s;
+    }
     *out_host = h;
     return OK;
 }
@@ -192,6 +197,7 @@ static enum status receive_raft(struct host *h, node_id from, const struct frame
     if (status != OK) {
         return status;
     }
+    host_marks_heard(h, from, &env.note);
     struct shard *s = host_find_shard(h, env.shard);
     int member = s != NULL ? shard_member_find(s, env.from) : -1;
     if (s == NULL) {
@@ -237,12 +243,27 @@ static enum status receive_read(struct host *h, node_id from, const struct frame
     return OK;
 }
 
+static enum status receive_marks(struct host *h, node_id from, const struct frame *f)
+{
+    struct marks_note note;
+    enum status status = message_get_note(f, &note);
+    if (status == OK) {
+        host_marks_heard(h, from, &note);
+    }
+    return status;
+}
+
 enum status host_receive(struct host *h, node_id from, const struct frame *f)
 {
     if (h->failed || h->frozen) {
         return STATUS_CLOSED;
     }
+    if (from > NODES_MAX) {
+        return STATUS_WRONG_NODE;
+    }
     switch (f->kind) {
+        case FRAME_MARKS:
+            return receive_marks(h, from, f);
         case FRAME_RAFT:
             return receive_raft(h, from, f);
         case FRAME_READ_ROUND:
@@ -257,7 +278,9 @@ enum status host_receive(struct host *h, node_id from, const struct frame *f)
 
 void host_peer_up(struct host *h, node_id node)
 {
-    h->peer_up[node <= NODES_MAX ? node : 0] = true;
+    must(node <= NODES_MAX);
+    h->peer_up[node] = true;
+    host_marks_tell(h, node);
     for (uint32_t i = 0; i < h->shards_n; i++) {
         h->shards[i]->dirty = true;
     }
@@ -328,7 +351,7 @@ static bool checkpointed(struct host *h)
     bool all = true;
     for (uint32_t i = 0; i < h->shards_n; i++) {
         struct shard *s = h->shards[i];
-        if (shard_witness(s) || s->state != SHARD_RUNNING) {
+        if (shard_stateless(s) || s->state != SHARD_RUNNING) {
             continue;
         }
         if (s->checkpointer.index < s->stop_index) { /* what came later is in the log */
@@ -344,7 +367,8 @@ static bool checkpointed(struct host *h)
 static void stop_when_ready(struct host *h)
 {
     bool late = host_now(h) >= h->stop_deadline_ms;
-    if (h->stop_done == NULL || (!late && !(handed_over(h) && checkpointed(h)))) {
+    bool saved = !h->marks.saving && h->marks.saved_ms != 0;
+    if (h->stop_done == NULL || (!late && !(handed_over(h) && checkpointed(h) && saved))) {
         return;
     }
     void (*done)(void *) = h->stop_done;
@@ -367,6 +391,7 @@ void host_tick(struct host *h)
         return;
     }
     look_at_room(h, now);
+    host_marks_tick(h, now);
     for (uint32_t i = 0; i < h->shards_n && !h->failed; i++) {
         shard_tick(h->shards[i], now);
     }
@@ -396,6 +421,7 @@ void host_stop(struct host *h, uint64_t deadline_ms, void (*done)(void *arg), vo
     h->stop_deadline_ms = deadline_ms;
     h->stop_done = done;
     h->stop_arg = arg;
+    h->marks.saved_ms = h->marks.unsaved ? 0 : h->marks.saved_ms;
     for (uint32_t i = 0; i < h->shards_n; i++) {
         h->shards[i]->stop_index = h->shards[i]->applier.applied;
     }

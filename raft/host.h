@@ -15,6 +15,7 @@
  * order. */
 enum channel { CHANNEL_CONTROL = 0, CHANNEL_BULK = 1, CHANNEL_COUNT };
 
+struct seal;
 struct snapshot_fetch;
 struct snapshot_source;
 
@@ -26,6 +27,8 @@ struct host_options {
     struct executor *executor;
     struct random *random;
     struct clock *clock;
+    const struct seal *seal;      /* borrowed; NULL: a witness, or a cluster without a log key */
+    uint64_t log_key;             /* id of the key that tags entries; all data nodes have it */
     uint32_t election_timeout_ms; /* 0 = 500 */
     uint32_t heartbeat_ms;        /* 0 = 50 */
     uint32_t segment_bytes;       /* 0 = 64 MiB */
@@ -73,7 +76,7 @@ struct host_options {
     void *arg;
 };
 
-/* Errors: INVALID, NO_MEMORY, or a failure of log_open(). */
+/* Errors: INVALID, NO_MEMORY, or a failure of log_open() or of the disk. */
 enum status host_open(const struct host_options *o, struct host **out_host, struct error *e);
 /* Starts a shard; later failures show in its state and in log lines. EXISTS, FULL, INVALID,
  * NOT_FOUND, PERMISSION (the log was damaged once: this node bootstraps no new shard). */
@@ -85,6 +88,19 @@ struct shard *host_find_shard(struct host *h, shard_id id);
 void host_each_shard(struct host *h, void (*each)(void *arg, struct shard *s), void *arg);
 struct log *host_log(struct host *h);
 
+/* Whether another node has shown this one a state that it has forgotten (I3). Then all its replicas
+ * are in SHARD_AMNESIA. No restart makes the past whole again. */
+enum past {
+    PAST_WHOLE,
+    PAST_BACK,
+    PAST_BACK_VOTED, /* it has voted before it was told, so acknowledged writes may be lost */
+    /* A snapshot request has asked for the whole log. The node takes no part in its cluster any
+     * more. Each replica applies all its entries, committed or not, and serves them as a
+     * snapshot. */
+    PAST_RETIRED
+};
+enum past host_past(const struct host *h);
+
 /* Settings that may change while the host runs. */
 struct host_tuning {
     bool preference, protect_writes;
@@ -94,9 +110,9 @@ struct host_tuning {
 };
 void host_tune(struct host *h, const struct host_tuning *t);
 
-/* Takes FRAME_RAFT and FRAME_READ_* from an authenticated node. Foreign or malformed frames are
- * counted and dropped; the status says why: MALFORMED, NO_SHARD, WRONG_EPOCH, WRONG_NODE or
- * NO_MEMORY. CLOSED: the host has failed or is frozen. */
+/* Takes FRAME_RAFT, FRAME_MARKS and FRAME_READ_* from an authenticated node. Foreign or malformed
+ * frames are counted and dropped; the status says why: MALFORMED, NO_SHARD, WRONG_EPOCH, WRONG_NODE
+ * or NO_MEMORY. CLOSED: the host has failed or is frozen. */
 enum status host_receive(struct host *h, node_id from, const struct frame *f);
 void host_peer_up(struct host *h, node_id node);
 void host_peer_down(struct host *h, node_id node);

@@ -321,9 +321,10 @@ static void append_one(struct log *l, struct log_shard *s, uint64_t index,
         .index = index,
         .term = ne->term,
         .payload = ne->payload == NULL ? NULL : block_ref(ne->payload),
+        .tag = ne->tag,
     };
     log_writer_queue(l, &r, s);
-    struct log_entry e = {index, ne->term, ne->type, size, r.sequence, NULL};
+    struct log_entry e = {index, ne->term, ne->type, size, r.sequence, NULL, ne->tag};
     e.payload = ne->payload == NULL ? NULL : block_ref(ne->payload);
     struct log_slot *slot;
     if (log_ring_push(&s->ring, &e, &slot) != OK) {

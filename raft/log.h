@@ -35,6 +35,11 @@
 
 enum entry_type { ENTRY_COMMAND = 1, ENTRY_BARRIER = 2, ENTRY_CHANGE = 3 };
 
+/* Proves that a data node has made an entry (raft/shard_witness.c). The log only keeps it. */
+struct entry_tag {
+    uint8_t bytes[16];
+};
+
 /* True for entries whose payload stays in memory: the engine needs changes when it starts, and
  * skips (raft/skip.h) are searched for in the whole log. */
 static inline bool log_entry_stays(enum entry_type type, size_t size)
@@ -66,6 +71,7 @@ struct log_entry {
     uint32_t size;         /* of the payload */
     uint64_t sequence;     /* write that carries it; durable when <= the last on_durable */
     struct block *payload; /* NULL when no longer cached: fetch it */
+    struct entry_tag tag;
 };
 
 enum log_damage {
@@ -126,6 +132,7 @@ struct log_new_entry {
     uint64_t term;
     enum entry_type type;
     struct block *payload; /* NULL = empty */
+    struct entry_tag tag;
 };
 /* Removes everything from `first` on, then appends. `first` must be in [log_first_index,
  * log_last_index + 1]. Returns the sequence of the record. */

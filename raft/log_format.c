@@ -95,7 +95,7 @@ enum status log_state_decode(struct bytes b, struct log_state *out_state)
 static uint64_t record_sum(const uint8_t *header, const uint8_t *payload, size_t size,
                            uint64_t seed)
 {
-    return XXH3_64bits_withSeed(payload, size, XXH3_64bits_withSeed(header, 32, seed));
+    return XXH3_64bits_withSeed(payload, size, XXH3_64bits_withSeed(header, 48, seed));
 }
 
 void log_record_encode(uint8_t *at, const struct log_record *r, uint64_t seed)
@@ -109,12 +109,13 @@ void log_record_encode(uint8_t *at, const struct log_record *r, uint64_t seed)
     put_le64(at + 16, r->term);
     put_le32(at + 24, size);
     put_le32(at + 28, 0);
+    memcpy(at + 32, &r->tag, sizeof(r->tag));
     uint8_t *payload = at + LOG_RECORD_HEADER;
     memset(payload + size, 0, log_align(size, 8) - size);
     if (size > 0) {
         memcpy(payload, r->payload->data, size);
     }
-    put_le64(at + 32, record_sum(at, payload, size, seed));
+    put_le64(at + 48, record_sum(at, payload, size, seed));
 }
 
 /* Checks everything except the sum. */
@@ -139,6 +140,7 @@ static enum status record_parse(const uint8_t *at, size_t available,
         .term = get_le64(at + 16),
         .payload = {at + LOG_RECORD_HEADER, size},
     };
+    memcpy(&out_record->tag, at + 32, sizeof(out_record->tag));
     bool entry = out_record->kind == KIND_ENTRY;
     if (((entry || out_record->kind == KIND_TRUNCATE) && out_record->index == 0) ||
         out_record->index > LOG_SEQUENCE_MAX) {
@@ -158,7 +160,7 @@ enum status log_record_decode(const uint8_t *at, size_t available, uint64_t seed
     if (s != OK) {
         return s;
     }
-    if (record_sum(at, r.payload.data, r.payload.size, seed) != get_le64(at + 32)) {
+    if (record_sum(at, r.payload.data, r.payload.size, seed) != get_le64(at + 48)) {
         return STATUS_MALFORMED;
     }
     *out_record = r;

@@ -25,7 +25,7 @@
  *         96 sum of [16, 96) and list   104 list of (u32 shard, zero, u64 its last sequence before)
  *         records; zeros; copy of [16, end of list); 24 bytes: magic, u32 size of copy, zero, sum
  * record  0 u8 kind   1 u8 type   2 zero   4 u32 shard   8 index   16 term   24 u32 size   28 zero
- *         32 sum   40 payload, padded to 8
+ *         32 tag of an entry, 16 bytes   48 sum   56 payload, padded to 8
  * mark    0 magic   8 sum of [16, size)   16 seed   24 segment   32 generation
  *         40 durable sequence   48 u32 shards   52 u32 size   56 list of (u32 shard, zero, u64 last
  *         sequence) */
@@ -35,9 +35,9 @@
 
 #include "raft/log.h"
 
-#define LOG_FORMAT           1u
+#define LOG_FORMAT           2u
 #define LOG_BATCH_BYTES_MAX  (4u * 1024u * 1024u)
-#define LOG_RECORD_HEADER    40u
+#define LOG_RECORD_HEADER    56u
 #define LOG_HEAD_FIXED       112u
 #define LOG_HEAD_SHARD_FIXED 56u
 #define LOG_SHARDS_MAX       1024u /* ever known to one node, removed ones included */
@@ -63,6 +63,7 @@ struct log_record {
     uint64_t term;
     uint64_t sequence;     /* not on disk: first of the batch + its place */
     struct block *payload; /* counted; NULL = empty */
+    struct entry_tag tag;
 };
 
 struct log_head {
@@ -130,6 +131,7 @@ struct log_record_view {
     uint64_t index;
     uint64_t term;
     struct bytes payload;
+    struct entry_tag tag;
 };
 
 static inline uint32_t log_align(uint64_t size, uint32_t to)

@@ -65,8 +65,9 @@ static enum status push_entry(struct log *l, struct log_shard *s, const struct l
         }
         log_ring_clear(&s->ring, r->index);
     }
-    struct log_entry e = {r->index, r->term, (enum entry_type)r->type, (uint32_t)r->payload.size,
-                          sequence, NULL};
+    struct log_entry e = {
+        r->index, r->term, (enum entry_type)r->type, (uint32_t)r->payload.size, sequence,
+        NULL,     r->tag};
     if (log_entry_stays(e.type, e.size)) {
         e.payload = block_copy(r->payload.data, r->payload.size);
         if (e.payload == NULL) {

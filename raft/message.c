@@ -6,12 +6,48 @@
 #include <stdlib.h>
 
 #define LAYOUT        1u
+#define NOTE_AT       (MESSAGE_HEADER_SIZE - MESSAGE_NOTE_SIZE)
 #define FLAG_GRANTED  1u
 #define FLAG_PRE_VOTE 2u
 #define FLAG_DISRUPT  4u
 #define FLAG_CHOSEN   8u
 #define FLAG_LOG_FULL 16u                 /* of the sender, beside any message */
 #define NUMBER_LIMIT  (UINT64_C(1) << 62) /* terms and indexes lie below */
+
+/* ---- notes ---- */
+
+static void note_encode(const struct marks_note *n, uint8_t *at)
+{
+    const uint64_t words[] = {n->own.life,       n->own.sequence, n->own.mac, n->yours.life,
+                              n->yours.sequence, n->yours.mac,    n->checked};
+    for (size_t i = 0; i < MESSAGE_NOTE_SIZE / 8; i++) {
+        put_le64(at + 8 * i, words[i]);
+    }
+}
+
+static struct marks_note note_decode(const uint8_t *at)
+{
+    return (struct marks_note){.own = {get_le64(at), get_le64(at + 8), get_le64(at + 16)},
+                               .yours = {get_le64(at + 24), get_le64(at + 32), get_le64(at + 40)},
+                               .checked = get_le64(at + 48)};
+}
+
+void message_put_note(struct block *frame, const struct marks_note *note)
+{
+    uint16_t kind = get_le16(frame->data + 4);
+    if (kind == FRAME_RAFT || kind == FRAME_MARKS) {
+        note_encode(note, frame->data + FRAME_HEAD_SIZE + (kind == FRAME_RAFT ? NOTE_AT : 0));
+    }
+}
+
+enum status message_get_note(const struct frame *f, struct marks_note *out_note)
+{
+    if (f->kind != FRAME_MARKS || f->header.size != MESSAGE_NOTE_SIZE) {
+        return STATUS_MALFORMED;
+    }
+    *out_note = note_decode(f->header.data);
+    return OK;
+}
 
 /* ---- out ---- */
 
@@ -83,6 +119,7 @@ static void header_encode(const struct message_envelope *env, const struct engin
     put_le64(h + 88, m->kind == MESSAGE_APPEND ? env->keep.safe : 0);
     put_le64(h + 96, m->kind == MESSAGE_APPEND ? env->keep.reached : 0);
     put_le64(h + 104, m->kind == MESSAGE_APPEND ? env->time_ms : 0);
+    note_encode(&env->note, h + NOTE_AT);
 }
 
 /* A frame with its head. The caller fills header and payload. */
@@ -126,6 +163,7 @@ static void entries_encode(const struct engine_message *m, uint8_t *head, uint8_
         put_le64(head, entry->term);
         put_le32(head + 8, size);
         put_le32(head + 12, (uint32_t)entry->type);
+        memcpy(head + 16, &entry->tag, sizeof(entry->tag));
         head += MESSAGE_ENTRY_SIZE;
         if (size > 0) {
             memcpy(payload, entry->payload->data, size);
@@ -190,6 +228,7 @@ enum status message_peek(const struct frame *f, struct message_envelope *out_env
         .fitness = (enum fitness_grade)get_le32(h + 84),
         .time_ms = get_le64(h + 104),
         .log_full = (h[2] & FLAG_LOG_FULL) != 0,
+        .note = note_decode(h + NOTE_AT),
     };
     return OK;
 }
@@ -285,6 +324,7 @@ static enum status entries_decode(const struct frame *f, uint32_t n, struct mess
 
         entry->term = get_le64(head);
         entry->type = (enum entry_type)get_le32(head + 12);
+        memcpy(&entry->tag, head + 16, sizeof(entry->tag));
         if (size > 0) {
             entry->payload = block_copy(payload, size);
             if (entry->payload == NULL) {

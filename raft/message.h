@@ -22,8 +22,12 @@
  *   80 u32 entries   84 u32 how fit the sender is to lead (raft/rules/fitness.h)
  *   88 u64 keep.safe   96 u64 keep.reached   beside appends; else 0
  *  104 u64 replicated time in milliseconds, 0 = the leader does not know it: beside appends; else 0
- *  112 then 16 bytes an entry: u64 term, u32 size, u32 type
- * The payload is the entries' bytes one after another, or the configuration of an install. */
+ *  112 a note (raft/rules/marks.h): own mark, the receiver's mark, u64 checked; a mark has u64
+ *      life, u64 sequence, u64 MAC
+ *  168 then 32 bytes an entry: u64 term, u32 size, u32 type, tag
+ * The payload is the entries' bytes one after another, or the configuration of an install.
+ *
+ * The header of FRAME_MARKS is a note alone. */
 #ifndef MQ_RAFT_MESSAGE_H
 #define MQ_RAFT_MESSAGE_H
 
@@ -34,9 +38,11 @@
 #include "raft/engine.h"
 #include "raft/rules/fitness.h"
 #include "raft/rules/keep.h"
+#include "raft/rules/marks.h"
 
-#define MESSAGE_HEADER_SIZE 112u
-#define MESSAGE_ENTRY_SIZE  16u
+#define MESSAGE_NOTE_SIZE   56u
+#define MESSAGE_HEADER_SIZE (112u + MESSAGE_NOTE_SIZE)
+#define MESSAGE_ENTRY_SIZE  32u
 #define MESSAGE_ENTRIES_MAX 1024u /* in one frame */
 
 /* What travels beside the engine's own message. */
@@ -50,6 +56,7 @@ struct message_envelope {
     uint64_t fetching; /* beside their results: index of the snapshot being fetched; 0 = none */
     uint64_t time_ms;  /* beside appends: replicated time; 0 = not known */
     bool log_full;     /* of a witness: no more room for what a data site lacks */
+    struct marks_note note;
 };
 
 /* A decoded message. It owns its entries and configuration; message points at them. */
@@ -70,5 +77,9 @@ enum status message_peek(const struct frame *f, struct message_envelope *out_env
 enum status message_decode(const struct frame *f, struct message_envelope *out_env,
                            struct message_in *out_m);
 void message_in_deinit(struct message_in *m);
+/* Writes the note into an encoded FRAME_RAFT or FRAME_MARKS. Other frames stay as they are. */
+void message_put_note(struct block *frame, const struct marks_note *note);
+/* Of a FRAME_MARKS. Errors: MALFORMED. */
+enum status message_get_note(const struct frame *f, struct marks_note *out_note);
 
 #endif

@@ -21,7 +21,7 @@ unsigned shard_rules_off;
 
 /* ---- small questions ---- */
 
-bool shard_witness(const struct shard *s)
+bool shard_stateless(const struct shard *s)
 {
     return s->o.machine.ops == NULL;
 }
@@ -75,6 +75,11 @@ void shard_set_state(struct shard *s, enum shard_state state, const char *format
     va_start(args, format);
     text_format_list(s->text, sizeof(s->text), format, args);
     va_end(args);
+    enum past past = host_past(s->host);
+    if ((past == PAST_BACK || past == PAST_BACK_VOTED) && state != SHARD_CLOSED) {
+        state = SHARD_AMNESIA; /* whatever a job that was under way has achieved */
+        text_format(s->text, sizeof(s->text), "its node has gone back to an older state");
+    }
     if (state != s->state) {
         s->state = state;
         if (state >= SHARD_LOST && state != SHARD_CLOSED) {
@@ -240,6 +245,16 @@ struct shard *shard_new(struct host *h, const struct shard_options *o)
     return s;
 }
 
+void shard_silence(struct shard *s)
+{
+    s->role = ENGINE_FOLLOWER;
+    s->leader = 0;
+    shard_install_cancel(s);
+    shard_reader_lost(s, STATUS_NOT_FOUND);
+    shard_writer_lost(s);
+    shard_set_state(s, SHARD_AMNESIA, "%s", "");
+}
+
 void shard_close(struct shard *s)
 {
     s->closing = true;
@@ -291,8 +306,14 @@ static void carry_entries(struct shard *s, const struct engine_update *u)
         }
     }
     for (uint32_t i = 0; i < u->entries_n; i++) {
-        entries[i] =
-            (struct log_new_entry){u->entries[i].term, u->entries[i].type, u->entries[i].payload};
+        const struct engine_entry *e = &u->entries[i];
+        entries[i] = (struct log_new_entry){e->term, e->type, e->payload, e->tag};
+        if (u->role == ENGINE_LEADER && s->host->o.seal != NULL &&
+            !shard_tag(s, u->entries_first + i,
+                       i > 0 ? e[-1].term : shard_term_at(s, u->entries_first - 1), e,
+                       &entries[i].tag)) {
+            host_fail(s->host, STATUS_NO_MEMORY, "MQ-MEMORY", "out of memory for a new entry");
+        }
         s->members_stale |= entries[i].type == ENTRY_CHANGE;
     }
     s->members_stale |= u->entries_first <= s->change_index;
@@ -339,6 +360,7 @@ void shard_carry_out(void *arg, const struct engine_update *u)
         s->log_state.term = u->term;
         s->log_state.vote = u->vote;
         s->hold_sequence = shard_put_state(s);
+        s->host->marks.voted |= u->vote != 0;
     }
     if (u->entries_changed) {
         carry_entries(s, u);
@@ -407,16 +429,17 @@ static void heard(struct shard_peer *p, const struct message_envelope *env, uint
     }
 }
 
-void shard_receive_raft(struct shard *s, const struct message_envelope *env,
-                        const struct engine_message *m)
+void shard_receive_raft(struct shard *s, struct message_envelope *env, struct engine_message *m)
 {
-    if (!shard_active(s)) {
+    if (!shard_active(s) || shard_awaits_marks(s)) {
         return;
     }
     int member = shard_member_find(s, env->from);
     uint64_t now = host_now(s->host);
-    if (member >= 0) {
-        heard(&s->peers[member], env, now);
+    heard(&s->peers[member], env, now);
+    if (s->o.members[member].role == ROLE_WITNESS && !shard_screen_witness(s, env, m)) {
+        s->dropped_total++;
+        return;
     }
     if (m->kind == MESSAGE_APPEND && m->term >= engine_term(s->engine)) {
         s->keep = env->keep;
@@ -492,7 +515,7 @@ static void submit_barrier(struct shard *s)
     if (s->role != ENGINE_LEADER || !engine_needs_barrier(s->engine)) {
         return;
     }
-    struct engine_entry barrier = {engine_term(s->engine), ENTRY_BARRIER, NULL};
+    struct engine_entry barrier = {.term = engine_term(s->engine), .type = ENTRY_BARRIER};
     shard_check_engine(s, engine_submit(s->engine, host_now(s->host), &barrier, 1), "barrier");
 }
 
@@ -521,7 +544,7 @@ static void reopen_when_quiet(struct shard *s)
     s->engine = NULL;
     s->checkpointer.feed =
         false; /* it speaks of the environment before, or comes again with the next one */
-    if (shard_witness(s) || same) {
+    if (shard_stateless(s) || same) {
         shard_start_engine(s);
         if (s->lost && s->state == SHARD_RUNNING) {
             shard_lose_environment(s, s->outdated != OK ? s->outdated : STATUS_CORRUPT);
@@ -537,6 +560,10 @@ void shard_turn(struct shard *s)
         return;
     }
     s->dirty = false;
+    if (shard_active(s) && host_retired_for_good(s->host)) {
+        s->commit = s->stored > s->commit ? s->stored : s->commit;
+        s->checkpointer.asked = true;
+    }
     if (shard_active(s)) {
         report_stored(s);
         submit_barrier(s);
@@ -562,7 +589,7 @@ void shard_turn(struct shard *s)
  * the shard's log has no entry of that level yet. */
 static void judge_level(struct shard *s)
 {
-    if (s->host->o.level > release_level && s->state == SHARD_RUNNING && !shard_witness(s)) {
+    if (s->host->o.level > release_level && s->state == SHARD_RUNNING && !shard_stateless(s)) {
         shard_lose_environment(s, STATUS_VERSION);
     }
 }

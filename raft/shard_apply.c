@@ -61,7 +61,7 @@ uint64_t shard_apply_stuck_ms(struct shard *s, uint64_t now_ms)
 {
     struct shard_applier *a = &s->applier;
     uint64_t sum = a->applied + a->visible;
-    if (shard_witness(s) || s->lost || a->visible >= shard_decided(s) || sum != a->moved_sum) {
+    if (shard_stateless(s) || s->lost || a->visible >= shard_decided(s) || sum != a->moved_sum) {
         a->moved_ms = now_ms;
         a->moved_sum = sum;
     }
@@ -138,7 +138,7 @@ void shard_lose_environment(struct shard *s, enum status why)
 
 void shard_repair(struct shard *s)
 {
-    s->damaged = !shard_witness(s) && !s->lost;
+    s->damaged = !shard_stateless(s) && !s->lost;
 }
 
 static void warn_disk_full(const struct shard *s)
@@ -349,7 +349,7 @@ void shard_apply_turn(struct shard *s)
 {
     struct shard_applier *a = &s->applier;
     uint64_t now = host_now(s->host);
-    if (shard_witness(s)) {
+    if (shard_stateless(s)) {
         a->applied = s->commit;
         a->visible = s->commit;
         return;

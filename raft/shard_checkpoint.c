@@ -116,10 +116,20 @@ static void tell_engine(struct shard *s, uint64_t index, uint64_t term,
     log_cut(s->host->log, s->o.shard, cut < index ? cut : index);
 }
 
+/* True when the old snapshot must stay. After an install a witness has no entry at its snapshot's
+ * index. The engine knows the term there only until a newer snapshot replaces it. A voter that ends
+ * at that index needs that term to continue. */
+static bool snapshot_is_needed(const struct shard *s, uint64_t index)
+{
+    uint64_t old = s->log_state.snapshot_index;
+    return old > 0 && engine_first_index(s->engine) > old && index - trailing(s, index) <= old;
+}
+
 static void feed(struct shard *s)
 {
     struct shard_checkpointer *c = &s->checkpointer;
-    if (!c->feed || !engine_can_take(s, c->descriptor.index)) {
+    if (!c->feed || !engine_can_take(s, c->descriptor.index) ||
+        (shard_witness(s) && snapshot_is_needed(s, c->descriptor.index))) {
         return;
     }
     c->feed = false;
@@ -231,15 +241,6 @@ static bool due(const struct shard *s, uint64_t now)
            log_wants_checkpoint(s->host->log, s->o.shard, c->index);
 }
 
-/* True when the old snapshot must stay. After an install a witness has no entry at its snapshot's
- * index. The engine knows the term there only until a newer snapshot replaces it. A voter that ends
- * at that index needs that term to continue. */
-static bool snapshot_is_needed(const struct shard *s, uint64_t index)
-{
-    uint64_t old = s->log_state.snapshot_index;
-    return old > 0 && engine_first_index(s->engine) > old && index - trailing(s, index) <= old;
-}
-
 /* Takes a checkpoint without a state: a log record of an entry. False: not possible now. */
 static bool take_record(struct shard *s, uint64_t index)
 {
@@ -322,7 +323,7 @@ void shard_checkpoint_turn(struct shard *s)
     struct shard_checkpointer *c = &s->checkpointer;
     struct shard_applier *a = &s->applier;
     uint64_t now = host_now(s->host);
-    if (shard_witness(s)) {
+    if (shard_stateless(s)) {
         witness_turn(s, now);
         return;
     }

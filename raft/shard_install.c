@@ -202,7 +202,7 @@ void shard_install_turn(struct shard *s)
         s->reopen_same = false;
         return;
     }
-    if (s->state == SHARD_INSTALLING && shard_witness(s)) {
+    if (s->state == SHARD_INSTALLING && shard_stateless(s)) {
         install_witness(s);
         return;
     }
@@ -255,6 +255,11 @@ void shard_install_give_up(struct shard *s)
         "event=shard.install_given_up shard=%u name=%s text=\"the leader and the source of the "
         "snapshot are silent; the older state goes on\"",
         s->o.shard, s->o.name);
+    shard_install_restart(s);
+}
+
+void shard_install_restart(struct shard *s)
+{
     shard_install_cancel(s);
     restart(s, 0);
 }

@@ -8,12 +8,16 @@
  *   shard_early.c    a leader's process is gone         shard_moves.c    the history of leadership
  *   shard_time.c     replicated time                    shard_skip.c     past a bad entry
  *   shard_members.c  who is a member, and changes       shard_sites.c    the second site
+ *   shard_witness.c  what a witness may do
  *
  * Only files of raft/ include this. */
 #ifndef MQ_RAFT_SHARD_INTERNAL_H
 #define MQ_RAFT_SHARD_INTERNAL_H
 
+#include <limits.h>
+
 #include "proto/batch.h"
+#include "proto/seal.h"
 #include "raft/host.h"
 #include "raft/log.h"
 #include "raft/message.h"
@@ -220,6 +224,9 @@ struct shard {
     bool handover_chosen;  /* a person asked for the last one */
     uint64_t heartbeat_ms; /* last sent */
     uint64_t let_go_ms;    /* last barrier of a quiet shard */
+    uint64_t starved_by;   /* a witness that leads in starved_term, and lacks what we need */
+    uint64_t starved_term;
+    uint64_t witness_terms_paid_ms; /* when the terms that witnesses have raised no longer count */
     struct fitness fitness;
     uint64_t full_since_ms; /* no space for writes; 0 = there is */
     bool muted;             /* our log hangs and nobody takes over: the others are to elect */
@@ -290,9 +297,33 @@ struct shard {
 enum shard_rule { SHARD_RULE_W6 = 1, SHARD_RULE_HOLD = 2, SHARD_RULE_ROUND = 4 };
 extern unsigned shard_rules_off;
 
+/* It has only 64-bit words. */
+struct marks_file {
+    uint64_t key[4];  /* of our own marks */
+    uint64_t verdict; /* enum past */
+    struct marks_past past;
+    struct mark peers[NODES_MAX + 1];
+};
+
+struct host_marks {
+    char directory[PATH_MAX];
+    struct marks_file file;
+    struct mark own;
+    uint64_t checked[NODES_MAX + 1]; /* marks_note.checked */
+    bool heard[NODES_MAX + 1];       /* in this life */
+    bool voted;                      /* the same, in any shard */
+    uint64_t await_until_ms, told_ms, told_sequence;
+    uint64_t saved_ms; /* 0: save at once */
+    bool unsaved, saving, saves_verdict;
+    struct job job;
+    uint8_t encoded[sizeof(struct marks_file) + 8]; /* the job's */
+    enum status save_status;
+};
+
 struct host {
     struct host_options o;
     struct log *log;
+    struct host_marks marks;
     struct shard *shards[SHARDS_MAX];
     uint32_t shards_n;
     uint64_t durable;
@@ -323,17 +354,44 @@ bool host_peer_wall(const struct host *h, node_id node, uint64_t *out_wall_ms);
 /* Submits a job to a lane of the host's executor. */
 void host_job(struct host *h, enum lane lane, struct job *j);
 
+/* host_marks.c */
+/* Fails with an error of the disk. */
+enum status host_marks_open(struct host *h, struct error *e);
+/* Every frame leaves here, with the marks of this moment. The frame is borrowed. */
+void host_send(struct host *h, node_id to, enum channel channel, struct block *frame);
+void host_marks_tell(struct host *h, node_id to);
+/* Call it before the message that came with the note. It may silence all replicas. */
+void host_marks_heard(struct host *h, node_id from, const struct marks_note *note);
+void host_retire(struct host *h);
+/* The disk has that, so no restart can bring an entry that was applied into an election. */
+bool host_retired_for_good(const struct host *h);
+void host_marks_tick(struct host *h, uint64_t now_ms);
+/* After a start a replica takes no part until each voter has shown its mark of us, or for a moment.
+ * Otherwise it could make a majority with others before the one that knows more is heard. */
+bool shard_awaits_marks(const struct shard *s);
+
+/* shard_witness.c */
+bool shard_witness(const struct shard *s); /* also in the directory, whose state it has */
+/* index: of an entry in the log, or of the snapshot. */
+uint64_t shard_term_at(const struct shard *s, uint64_t index);
+/* False without memory, or without a log key. */
+bool shard_tag(const struct shard *s, uint64_t index, uint64_t term_before,
+               const struct engine_entry *e, struct entry_tag *out_tag);
+/* Removes from the message of a witness all that it may not say. False: drop the message. */
+bool shard_screen_witness(struct shard *s, struct message_envelope *env, struct engine_message *m);
+
 /* shard.c */
 struct shard *shard_new(struct host *h, const struct shard_options *o);
 void shard_free(struct shard *s);
 /* Ends all requests and all work. The memory stays. */
 void shard_close(struct shard *s);
+/* The node has gone back to an older state: the replica never votes again. */
+void shard_silence(struct shard *s);
 enum status shard_begin(struct shard *s, struct error *e); /* NOT_FOUND or PERMISSION */
 void shard_set_state(struct shard *s, enum shard_state state, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool shard_active(const struct shard *s); /* the engine takes events */
-void shard_receive_raft(struct shard *s, const struct message_envelope *env,
-                        const struct engine_message *m);
+void shard_receive_raft(struct shard *s, struct message_envelope *env, struct engine_message *m);
 void shard_turn(struct shard *s);
 void shard_tick(struct shard *s, uint64_t now_ms);
 uint64_t shard_deadline_ms(const struct shard *s, uint64_t now_ms);
@@ -342,8 +400,8 @@ void shard_durable(struct shard *s);
 void shard_send(struct shard *s, node_id node, enum channel channel, struct block **frame);
 /* Encodes and sends one message of the engine. */
 void shard_send_message(struct shard *s, const struct engine_message *m);
-bool shard_witness(const struct shard *s);
-bool shard_keeps_state(const struct shard *s, uint32_t member); /* not its log only */
+bool shard_stateless(const struct shard *s);                    /* a witness of a mail shard */
+bool shard_keeps_state(const struct shard *s, uint32_t member); /* and others may rely on that */
 bool shard_own_term_committed(const struct shard *s);
 void shard_check_engine(struct shard *s, enum status status, const char *what);
 uint64_t shard_put_state(struct shard *s);
@@ -452,6 +510,7 @@ void shard_install_fetched(struct shard *s, enum status status, const struct uui
 void shard_install_cancel(struct shard *s);
 bool shard_install_hopeless(const struct shard *s, uint64_t now_ms);
 void shard_install_give_up(struct shard *s);
+void shard_install_restart(struct shard *s); /* only the engine, from disk */
 /* After an install: true for a message that must wait until the leader knows of it; tells the
  * leader. */
 bool shard_install_settling(struct shard *s, const struct engine_message *m, uint64_t now_ms);

@@ -15,8 +15,7 @@
 
 bool shard_keeps_state(const struct shard *s, uint32_t member)
 {
-    return s->o.members[member].role == ROLE_DATA ||
-           (s->o.shard == SHARD_DIRECTORY && s->o.members[member].role == ROLE_WITNESS);
+    return s->o.members[member].role == ROLE_DATA;
 }
 
 /* A voter as the rules of keep.h see it. A voter that installs a snapshot is silent for a while. A
@@ -94,10 +93,13 @@ static struct candidate candidate(const struct shard *s, uint32_t member, uint64
     const struct shard_peer *p = &s->peers[member];
     uint64_t last = engine_last_index(s->engine);
     uint64_t match = engine_match(s->engine, s->o.members[member].replica);
+    /* A member that needs a snapshot never catches up with a witness. */
+    bool stuck = shard_witness(s) && match < last &&
+                 now_ms >= s->led_since_ms + s->host->o.election_timeout_ms;
     return (struct candidate){
         .votes = shard_voter(s, member),
         .keeps = shard_keeps_state(s, member),
-        .contact_age_ms = p->contact ? now_ms - p->contact_ms : UINT64_MAX,
+        .contact_age_ms = p->contact && !stuck ? now_ms - p->contact_ms : UINT64_MAX,
         .lag_known = true,
         .lag_entries = last > match ? last - match : 0,
     };
@@ -235,7 +237,7 @@ static void let_go_of_log(struct shard *s, uint64_t now_ms)
     struct log *l = s->host->log;
     struct keep_levels keep = shard_keep_levels(s, MEMBERS_MAX);
     uint64_t last = engine_last_index(s->engine);
-    bool quiet = s->commit == last && (shard_witness(s) || s->applier.applied == last);
+    bool quiet = s->commit == last && s->applier.applied == last;
     s->fell_behind = s->fell_behind || keep.safe < s->checkpointer.index;
     if (!quiet || s->checkpointer.index < last ||
         now_ms < s->let_go_ms + s->host->o.checkpoint_ms) {
@@ -246,7 +248,7 @@ static void let_go_of_log(struct shard *s, uint64_t now_ms)
     if (holds || shard_holds_rot(s) || (s->fell_behind && keep.safe >= last)) {
         s->fell_behind = false;
         s->let_go_ms = now_ms;
-        struct engine_entry barrier = {engine_term(s->engine), ENTRY_BARRIER, NULL};
+        struct engine_entry barrier = {.term = engine_term(s->engine), .type = ENTRY_BARRIER};
         shard_check_engine(s, engine_submit(s->engine, now_ms, &barrier, 1), "barrier");
     }
 }
@@ -255,7 +257,7 @@ static void let_go_of_log(struct shard *s, uint64_t now_ms)
 
 bool shard_may_campaign(const struct shard *s)
 {
-    return s->role == ENGINE_LEADER || !s->fitness.log_hangs;
+    return s->role == ENGINE_LEADER || (!s->fitness.log_hangs && !shard_awaits_marks(s));
 }
 
 static void look_at_fitness(struct shard *s, uint64_t now_ms)
@@ -298,7 +300,8 @@ static void leave(struct shard *s, uint64_t now_ms)
     enum fitness_grade worst =
         any ? FITNESS_HINDERED
             : fitness_successor(&s->fitness, now_ms, s->host->o.election_timeout_ms);
-    int to = shard_own_term_committed(s) ? best_candidate(s, now_ms, UINT32_MAX, worst) : -1;
+    bool ready = shard_witness(s) || shard_own_term_committed(s);
+    int to = ready ? best_candidate(s, now_ms, UINT32_MAX, worst) : -1;
     if (to >= 0) {
         transfer_to(s, (uint32_t)to, now_ms,
                     s->host->stopping  ? HANDOVER_STOPPING
@@ -338,7 +341,7 @@ void shard_lead_tick(struct shard *s, uint64_t now_ms)
     give_up_damaged(s);
     send_heartbeats(s, now_ms);
     shard_handover_turn(s);
-    if (s->role == ENGINE_LEADER && !shard_handing_over(s)) {
+    if (s->role == ENGINE_LEADER && !shard_witness(s) && !shard_handing_over(s)) {
         let_go_of_log(s, now_ms);
     }
     if (s->role != ENGINE_LEADER || shard_handing_over(s) || now_ms < s->transfer_tried_ms + 100) {

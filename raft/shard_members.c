@@ -152,7 +152,7 @@ static void submit_change(struct shard *s, struct shard_member m, enum membershi
 {
     static const char *const names[] = {"none", "standby", "voter"};
     struct engine_configuration c;
-    struct engine_entry change = {engine_term(s->engine), ENTRY_CHANGE, NULL};
+    struct engine_entry change = {.term = engine_term(s->engine), .type = ENTRY_CHANGE};
     engine_get_configuration(s->engine, &c);
     give_role(&c, &m, role);
     if (engine_configuration_encode(&c, &change.payload) != OK) {
@@ -178,8 +178,8 @@ void shard_members_tick(struct shard *s, uint64_t now_ms)
 {
     struct membership_replica replicas[MEMBERS_MAX];
     enum membership_role role = MEMBERSHIP_NONE;
-    if (!shard_members_settled(s) || shard_witness(s) || s->fitness.now == HANDOVER_SPACE ||
-        s->lost || shard_handing_over(s) ||
+    if (!shard_members_settled(s) || s->fitness.now == HANDOVER_SPACE || s->lost ||
+        shard_handing_over(s) ||
         now_ms < s->led_since_ms + 2 * (uint64_t)s->host->o.election_timeout_ms) {
         return;
     }

@@ -314,7 +314,7 @@ void shard_receive_round(struct shard *s, const struct frame *f, node_id from)
     }
     int member = sender(s, from, m->from, m->to, m->epoch_number, m->epoch_id);
     if (member >= 0 && shard_active(s) && m->term == engine_term(s->engine) &&
-        s->role == ENGINE_FOLLOWER) {
+        s->role == ENGINE_FOLLOWER && !shard_awaits_marks(s)) {
         send_round_frame(s, FRAME_READ_ACK, (uint32_t)member, m->term, m->round);
     }
     mq__read_round__free_unpacked(m, NULL);
@@ -414,7 +414,7 @@ void shard_read(struct shard *s, struct shard_read *read)
     read->index = 0;
     read->term = 0;
     s->dirty = true;
-    if (shard_witness(s) || !shard_active(s) || s->lost) {
+    if (shard_stateless(s) || !shard_active(s) || s->lost) {
         finish(s, read, STATUS_NOT_FOUND);
         return;
     }
@@ -427,7 +427,7 @@ void shard_read_local(struct shard *s, struct shard_read *read, uint64_t min_ind
     read->id = 0;
     read->term = 0;
     s->dirty = true;
-    if (shard_witness(s) || s->lost || !(shard_active(s) || s->state == SHARD_RESTARTING)) {
+    if (shard_stateless(s) || s->lost || !(shard_active(s) || s->state == SHARD_RESTARTING)) {
         finish(s, read, STATUS_NOT_FOUND);
         return;
     }

@@ -16,7 +16,7 @@ void shard_send(struct shard *s, node_id node, enum channel channel, struct bloc
     *frame = NULL;
     bool free_to_go = s->hold_sequence <= s->host->durable && list_empty(&s->held);
     if (free_to_go || (shard_rules_off & SHARD_RULE_HOLD) != 0) {
-        s->host->o.send(s->host->o.arg, node, channel, b);
+        host_send(s->host, node, channel, b);
         block_unref(b);
         return;
     }
@@ -43,7 +43,7 @@ void shard_release_held(struct shard *s)
         list_remove(&f->link);
         s->held_n--;
         s->held_bytes -= f->frame->size;
-        s->host->o.send(s->host->o.arg, f->node, f->channel, f->frame);
+        host_send(s->host, f->node, f->channel, f->frame);
         block_unref(f->frame);
         free(f);
     }
@@ -165,7 +165,7 @@ static uint32_t fill_part(struct shard *s, struct engine_message *part, uint32_t
             break;
         }
         *out_cached = *out_cached && (e->payload != NULL || e->size == 0);
-        entries[n] = (struct engine_entry){e->term, e->type, e->payload};
+        entries[n] = (struct engine_entry){e->term, e->type, e->payload, e->tag};
         bytes += e->size;
         n++;
     }

@@ -32,7 +32,7 @@ static enum status append(struct shard *s, uint64_t index, uint64_t term)
                                   .skip_index = index,
                                   .skip_term = term};
     struct batch_builder none;
-    struct engine_entry entry = {engine_term(s->engine), ENTRY_COMMAND, NULL};
+    struct engine_entry entry = {.term = engine_term(s->engine), .type = ENTRY_COMMAND};
     batch_builder_init(&none);
     enum status status = batch_builder_finish(&none, &header, &entry.payload);
     if (status == OK) {

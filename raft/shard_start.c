@@ -226,7 +226,7 @@ static enum status begin_known(struct shard *s, const struct log_state *st)
                         "clusterctl member replace");
         return OK;
     }
-    if (shard_witness(s)) {
+    if (shard_stateless(s)) {
         shard_start_engine(s);
     } else {
         shard_open_environment(s, &st->environment);
@@ -252,7 +252,7 @@ enum status shard_begin(struct shard *s, struct error *e)
                          "the log of this node was damaged once: it bootstraps no shard; replace "
                          "the node's data");
     }
-    if (shard_witness(s)) {
+    if (shard_stateless(s)) {
         born(s);
     } else {
         struct uuid none = {{0}};
@@ -285,7 +285,7 @@ static struct engine_entry *start_entries(const struct shard *s, uint64_t first,
     for (uint32_t i = 0; entries != NULL && i < n; i++) {
         const struct log_entry *e = log_entry_find(s->host->log, s->o.shard, first + i);
         must(e != NULL);
-        entries[i] = (struct engine_entry){e->term, e->type, e->payload};
+        entries[i] = (struct engine_entry){e->term, e->type, e->payload, e->tag};
         must(e->type != ENTRY_CHANGE || e->payload != NULL); /* the log keeps changes cached */
     }
     return entries;
@@ -301,6 +301,7 @@ static enum status start_from_log(struct shard *s, uint64_t first, uint64_t last
         .heartbeat_ms = h->o.heartbeat_ms,
         .inflight_max = 256,
         .seed = random_u64(h->o.random),
+        .witness = shard_witness(s),
         .carry_out = shard_carry_out,
         .arg = s,
     };

@@ -108,7 +108,10 @@ void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *o
     memset(v, 0, sizeof(*v));
     v->shard = s->o.shard;
     v->name = s->o.name;
-    v->state = s->state;
+    bool starves = s->state == SHARD_RUNNING && s->engine != NULL &&
+                   (s->leader == 0 || s->leader == s->starved_by) &&
+                   s->starved_term == engine_term(s->engine);
+    v->state = starves ? SHARD_INSTALLING : s->state;
     snprintf(v->text, sizeof(v->text), "%s", s->text);
     v->epoch = s->o.epoch;
     v->replica = s->o.replica;

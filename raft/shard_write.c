@@ -179,7 +179,8 @@ static bool close_batch(struct shard *s)
     if (encode(s, index, &block) != OK) {
         return false;
     }
-    struct engine_entry entry = {engine_term(s->engine), ENTRY_COMMAND, block};
+    struct engine_entry entry = {
+        .term = engine_term(s->engine), .type = ENTRY_COMMAND, .payload = block};
     remember_entry(
         s, index); /* before the step: it may lose the leadership, which settles what waits */
     enum status status = engine_submit(s->engine, host_now(s->host), &entry, 1);

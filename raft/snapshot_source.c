@@ -311,11 +311,12 @@ void snapshot_source_free(struct snapshot_source *c)
 
 /* A snapshot can be read, so a node gets only those of shards whose state it keeps itself. from 0:
  * an operator. */
-static bool may_have(const struct shard *s, node_id from)
+static bool may_have(const struct shard *s, node_id from, bool whole_log)
 {
     for (uint32_t i = 0; i < s->o.members_n; i++) {
         if (s->o.members[i].node == from) {
-            return s->o.members[i].role != ROLE_WITNESS || s->o.shard == SHARD_DIRECTORY;
+            return s->o.members[i].role != ROLE_WITNESS ||
+                   (s->o.shard == SHARD_DIRECTORY && !whole_log);
         }
     }
     return from == 0;
@@ -331,11 +332,20 @@ static enum status check(struct host *h, node_id from, const Mq__SnapshotRequest
     if (s == NULL || shard_witness(s)) {
         return STATUS_NO_SHARD;
     }
-    if (!may_have(s, from)) {
+    if (!may_have(s, from, m->whole_log)) {
         return STATUS_DENIED;
     }
     if (m->epoch_number != s->o.epoch.number || m->epoch_id != s->o.epoch.id) {
         return STATUS_WRONG_EPOCH;
+    }
+    if (m->whole_log) {
+        host_retire(h);
+        if (!host_retired_for_good(h) || s->state == SHARD_OPENING ||
+            s->state == SHARD_RESTARTING) {
+            return STATUS_NOT_FOUND;
+        }
+    } else if (host_past(h) == PAST_RETIRED) {
+        return STATUS_BUSY; /* its state may have entries that were never committed */
     }
     if ((s->state != SHARD_RUNNING && s->state != SHARD_STOPPED) ||
         h->snapshots_abandoned >= ABANDONED_MAX) {
@@ -347,7 +357,10 @@ static enum status check(struct host *h, node_id from, const Mq__SnapshotRequest
 
 static enum status begin(struct snapshot_source *c, const Mq__SnapshotRequest *m)
 {
-    c->min_index = m->min_index;
+    const struct shard *s = c->shard;
+    c->min_index = !m->whole_log          ? m->min_index
+                   : s->barred_index != 0 ? s->barred_index - 1
+                                          : s->stored;
     c->max_index = m->max_index != 0 ? m->max_index : UINT64_MAX;
     c->data = malloc(SNAPSHOT_PIECE_BYTES);
     if (c->data == NULL) {

@@ -120,6 +120,8 @@ static enum status dispatch(struct apply *a, const Mq__Command *c)
             return apply_user_remove(a, c->user_remove);
         case MQ__COMMAND__BODY_USER_RENAME:
             return apply_user_rename(a, c->user_rename);
+        case MQ__COMMAND__BODY_USER_CHECK:
+            return apply_user_check(a, c->user_check);
         case MQ__COMMAND__BODY_HOME_SET:
             return apply_home_set(a, c->home_set);
         case MQ__COMMAND__BODY_HOME_MOVE:
@@ -146,6 +148,40 @@ static enum status dispatch(struct apply *a, const Mq__Command *c)
     }
 }
 
+static const Mq__UserFence *fence_of(const Mq__Command *c)
+{
+    return c->body_case == MQ__COMMAND__BODY_USER_ASSIGN   ? c->user_assign->fence
+           : c->body_case == MQ__COMMAND__BODY_OWNER       ? c->owner->fence
+           : c->body_case == MQ__COMMAND__BODY_USER_REMOVE ? c->user_remove->fence
+           : c->body_case == MQ__COMMAND__BODY_USER_RENAME ? c->user_rename->fence
+           : c->body_case == MQ__COMMAND__BODY_USER_CHECK  ? c->user_check->fence
+                                                           : NULL;
+}
+
+/* Refuses what a former leader of the directory still sends (node/admin/assigner.h). The terms of
+ * another cluster do not count: a restored directory may be older than this shard. UserAssign does
+ * not raise the fence, because an administrator may send it with any term. */
+static enum status dispatch_fenced(struct apply *a, const Mq__Command *c)
+{
+    static const struct key key = {.data = "fence", .size = 5};
+    const Mq__UserFence *fence = fence_of(c);
+    struct bytes old;
+    uint8_t row[16];
+    if (fence == NULL) {
+        return dispatch(a, c);
+    }
+    bool known = rows_get(a->rows, TABLE_SYSTEM, &key, &old) && old.size == sizeof(row) &&
+                 get_be64(old.data) == fence->cluster;
+    uint64_t term = known ? get_be64(old.data + 8) : 0;
+    enum status s = fence->term < term ? apply_refuse(a, REFUSAL_USER_FENCED) : dispatch(a, c);
+    if (s == OK && fence->term > term && c->body_case != MQ__COMMAND__BODY_USER_ASSIGN) {
+        put_be64(row, fence->cluster);
+        put_be64(row + 8, fence->term);
+        rows_put(a->rows, TABLE_SYSTEM, &key, (struct bytes){row, sizeof(row)});
+    }
+    return s;
+}
+
 static enum status run_command(struct apply *a, struct bytes command)
 {
     a->refusal = REFUSAL_NONE;
@@ -160,7 +196,7 @@ static enum status run_command(struct apply *a, struct bytes command)
     }
     arena_extend(a->arena);
     return c == NULL || command_level(c) > a->level ? apply_refuse(a, REFUSAL_NOT_A_COMMAND)
-                                                    : dispatch(a, c);
+                                                    : dispatch_fenced(a, c);
 }
 
 /* Encodes the body of the answer. A session keeps it. */

@@ -118,6 +118,7 @@ enum status apply_store_position(struct apply *a, const Mq__StorePosition *c);
 enum status apply_store_forget(struct apply *a, const Mq__StoreForget *c);
 enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c);
 enum status apply_user_rename(struct apply *a, const Mq__UserRename *c);
+enum status apply_user_check(struct apply *a, const Mq__UserCheck *c);
 enum status apply_home_set(struct apply *a, const Mq__HomeSet *c);
 enum status apply_home_move(struct apply *a, const Mq__HomeMove *c);
 enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c);
@@ -179,9 +180,10 @@ enum lead apply_lead(struct apply *a, struct mailbox_row *m, const struct cursor
 /* Gives the lead to the user's home, or to the oldest store if the home lacks the mailbox. Before
  * the next changes of that store count, it must compare everything. */
 void apply_lead_pass(struct mailbox_row *m, uint32_t home);
-/* Does the home copy its users to a partner, and is this store none of home, partner and next
- * home? */
-bool apply_store_is_stranger(struct apply *a, uint32_t store, const struct home *h);
+/* Does the home copy its users to a partner, and is this store neither the home, nor one of its
+ * copies, nor the next home? */
+bool apply_store_is_stranger(struct apply *a, uint32_t store, struct bytes name,
+                             const struct home *h);
 /* Is the user without a home, also a planned one, and this store at the user's site? */
 bool apply_home_due(struct apply *a, uint32_t store, const struct owner_row *owner);
 
@@ -213,6 +215,9 @@ void apply_readback_answer(struct apply *a, const struct cursor_row *c);
 /* Is the message damaged in the store of `slot`, and sound in another one? */
 bool apply_message_sound_elsewhere(struct apply *a, const struct generation *g, uint32_t uid,
                                    uint8_t slot);
+/* Do the stores other than that of `slot` differ in whether they have the message? */
+bool apply_message_splits_copies(struct apply *a, const struct mailbox_row *m, uint32_t uid,
+                                 uint8_t slot);
 /* A store that leads (own: its mark, 0: it has none yet) reports this message. True when the store
  * itself had another message under this UID, or when that one is held. A UID is never reused. */
 bool apply_message_conflicts(struct apply *a, const struct generation *g, uint16_t own,

@@ -190,7 +190,8 @@ enum status apply_owner_command(struct apply *a, const Mq__Owner *c)
         row.home = (struct home){.generation = c->arrives != 0, .arrived = c->arrives != 0};
     }
     row.generation = c->generation;
-    row.site = site.size > 0 ? site : row.site;
+    /* A repeated assignment names the site of the shard, which may not be that of a moved user. */
+    row.site = site.size > 0 && (c->arrives || !row.home.arrived) ? site : row.site;
     apply_owner_put(a, user, &row);
     apply_answer_user(a, a->shard, row.generation);
     return OK;

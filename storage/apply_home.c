@@ -128,13 +128,21 @@ static bool is_ordered(const struct home *h, uint32_t store)
     return h->repair == REPAIR_NONE && store == (h->next != 0 ? h->next : h->store);
 }
 
+/* 0: the order names none, or an unknown one. */
+static uint32_t repair_store(struct apply *a, const Mq__HomeSet *c)
+{
+    struct bytes name = apply_text(c->repair_store);
+    return name.size > 0 && name.size <= STORE_BYTES_MAX ? rows_store_find(a->rows, name) : 0;
+}
+
 static void order(struct apply *a, struct bytes user, struct owner_row *owner, uint32_t store,
-                  uint32_t repair, const Mq__Undelete *undelete)
+                  const Mq__HomeSet *c)
 {
     struct home h = owner->home;
-    h.repair = (uint8_t)repair;
+    h.repair = (uint8_t)c->repair;
+    h.repair_store = repair_store(a, c);
     h.repair_ms = a->rows->system.time_ms;
-    h.undelete = undelete_decode(repair == REPAIR_RESTORE ? undelete : NULL);
+    h.undelete = undelete_decode(c->repair == REPAIR_RESTORE ? c->undelete : NULL);
     h.generation += h.next != 0 ? 1 : 0;
     h.next = store == h.store ? 0 : store;
     change_home(a, user, owner, &h);
@@ -164,7 +172,10 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
     if (h->store != 0 && store != h->store && c->old_host[0] == '\0') {
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }
-    order(a, user, &owner, store, c->repair, c->undelete);
+    if (c->repair_store[0] != '\0' && repair_store(a, c) == 0) {
+        return apply_refuse(a, REFUSAL_STORE_UNKNOWN);
+    }
+    order(a, user, &owner, store, c);
     return OK;
 }
 
@@ -220,7 +231,7 @@ enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }
     for (struct walk w = first; walk_next(a, &w);) {
-        order(a, (struct bytes){w.name, w.size}, &w.owner, w.to, REPAIR_NONE, NULL);
+        order(a, (struct bytes){w.name, w.size}, &w.owner, w.to, &(Mq__HomeSet)MQ__HOME_SET__INIT);
     }
     return a->rows->failed;
 }

@@ -322,6 +322,19 @@ bool apply_message_sound_elsewhere(struct apply *a, const struct generation *g, 
            (row.slots & ~row.proof.damaged) != 0;
 }
 
+bool apply_message_splits_copies(struct apply *a, const struct mailbox_row *m, uint32_t uid,
+                                 uint8_t slot)
+{
+    struct key k = key_u32_u32(m->current.number, uid);
+    struct message_row row;
+    unsigned copies = 0;
+    for (const struct cursor_row *c = m->cursors; c < m->cursors + m->cursor_count; c++) {
+        copies |= c->slot != slot && mailbox_cursor_live(m, c) ? 1u << c->slot : 0;
+    }
+    unsigned sound = get_message(a, &k, &row) ? row.slots & ~row.proof.damaged & copies : 0;
+    return sound != 0 && sound != copies;
+}
+
 /* ---- gone ---- */
 
 static void put_tombstone(struct apply *a, struct mailbox_row *m, struct generation *g,

@@ -39,7 +39,8 @@ struct page {
     uint64_t home_ms;   /* since when */
     bool begins_home;   /* it is this store, by this report */
     bool new_home;      /* it is this store, whose last whole report was that of a copy */
-    bool repairs;       /* an administrator has ordered that for the user */
+    bool repairs;       /* an administrator has ordered that for the user and this store */
+    bool restores;      /* this store is the home, and one of two copies fills it again */
     bool stranger;      /* see apply_store_is_stranger() */
     uint32_t owner;
     uint32_t store;
@@ -127,7 +128,7 @@ static void answer_report(struct apply *a, const struct page *p)
         a->report.next_uid = p->cursor->in_progress ? p->cursor->next_uid : 0;
         a->report.to_modseq = p->cursor->in_progress ? p->cursor->to_modseq : 0;
         a->report.uidvalidity = p->cursor->uidvalidity;
-        a->report.messages = p->cursor->messages;
+        a->report.messages = p->cursor->messages + p->cursor->deleted + p->cursor->diverged;
         a->report.diverged = p->cursor->diverged;
         apply_readback_answer(a, p->cursor);
         /* A copy may lead a mailbox that the home has deleted. The user is not at home there. */
@@ -171,14 +172,19 @@ static void find_home(struct apply *a, struct page *p)
     struct owner_row owner;
     (void)apply_owner_get(a, apply_text(p->c->user), &owner);
     p->mailboxes = owner.mailboxes;
-    p->repairs = owner.home.repair != REPAIR_NONE;
+    p->repairs = owner.home.repair != REPAIR_NONE &&
+                 (owner.home.repair_store == 0 || owner.home.repair_store == p->store ||
+                  owner.home.store == p->store);
+    p->restores = owner.home.repair == REPAIR_RESTORE && owner.home.repair_store != 0 &&
+                  owner.home.store == p->store;
     p->begins_home = !p->c->home_elsewhere && apply_home_due(a, p->store, &owner);
     p->home = p->begins_home ? p->store : owner.home.store;
     p->home_ms = p->begins_home ? a->rows->system.time_ms : owner.home.since_ms;
     p->new_home = p->home == p->store && p->cursor != NULL &&
                   (p->cursor->new_home || p->cursor->slot != p->m->lead_slot ||
                    p->cursor->reported_ms < owner.home.since_ms);
-    p->stranger = p->cursor == NULL && apply_store_is_stranger(a, p->store, &owner.home);
+    p->stranger = p->cursor == NULL &&
+                  apply_store_is_stranger(a, p->store, apply_text(p->c->store), &owner.home);
 }
 
 static bool other_uidvalidity(const struct page *p)
@@ -511,6 +517,12 @@ static void change_rows(struct apply *a, struct page *p)
          * repair removes damaged messages, too. They are only absent then, and it compares them. */
         bool spared = counts && p->cursor->damaged > 0 &&
                       apply_message_sound_elsewhere(a, p->g, p->removals[i], p->cursor->slot);
+        /* A restored mailbox lacks what only the other copy has. No user has deleted that. */
+        if (counts && p->restores && p->full &&
+            apply_message_splits_copies(a, p->m, p->removals[i], p->cursor->slot)) {
+            spared = true;
+            p->m->lead_uid = p->c->uidnext;
+        }
         bool holds = hold || (spared && !p->repairs);
         if (holds) {
             apply_held_begin(a, p->m, p->store);

@@ -103,16 +103,20 @@ uint32_t apply_store_new(struct apply *a, struct bytes name)
     return number;
 }
 
-/* Notes the store to which the users of this one are copied. Its host may read their records
- * (storage/query_mailbox.c). */
-static void note_copy(struct apply *a, uint32_t number, struct bytes copy)
+/* Notes the stores to which the users of this one are copied. Their hosts may read the records of
+ * these users (storage/query_mailbox.c). */
+static void note_copies(struct apply *a, uint32_t number, struct bytes copy, struct bytes third)
 {
+    uint8_t names[2 * STORE_BYTES_MAX + 1] = {0};
     struct key k = key_store_copy(number);
-    if (copy.size > 0) {
-        rows_put(a->rows, TABLE_STORE, &k, copy);
-    } else {
+    if (copy.size == 0) {
         (void)rows_delete(a->rows, TABLE_STORE, &k);
+        return;
     }
+    memcpy(names, copy.data, copy.size);
+    memcpy(names + copy.size + 1, third.data, third.size);
+    rows_put(a->rows, TABLE_STORE, &k,
+             (struct bytes){names, copy.size + (third.size > 0) + third.size});
 }
 
 enum status apply_store_position(struct apply *a, const Mq__StorePosition *c)
@@ -120,8 +124,10 @@ enum status apply_store_position(struct apply *a, const Mq__StorePosition *c)
     struct bytes name = apply_text(c->store);
     struct bytes site = apply_text(c->site);
     struct bytes copy = apply_text(c->copy);
+    struct bytes third = apply_text(c->third);
     if (!apply_name_ok(name, STORE_BYTES_MAX) ||
-        (copy.size > 0 && !apply_name_ok(copy, STORE_BYTES_MAX))) {
+        (copy.size > 0 && !apply_name_ok(copy, STORE_BYTES_MAX)) ||
+        (third.size > 0 && !apply_name_ok(third, STORE_BYTES_MAX))) {
         return apply_refuse(a, REFUSAL_STORE_NAME);
     }
     uint32_t number = rows_store_find(a->rows, name);
@@ -134,7 +140,7 @@ enum status apply_store_position(struct apply *a, const Mq__StorePosition *c)
         return refusal_status(a->refusal);
     }
     apply_store_heard(a, number, site, STORE_REPORTED);
-    note_copy(a, number, copy);
+    note_copies(a, number, copy, third);
     struct store_row *row = rows_store_state(a->rows, number, true);
     uint64_t now_ms = a->rows->system.time_ms;
     uint64_t complete_ms = c->age_ms < now_ms ? now_ms - c->age_ms : 0;
@@ -154,13 +160,13 @@ bool apply_home_due(struct apply *a, uint32_t store, const struct owner_row *own
            same_site(s, owner->site);
 }
 
-bool apply_store_is_stranger(struct apply *a, uint32_t store, const struct home *h)
+bool apply_store_is_stranger(struct apply *a, uint32_t store, struct bytes name,
+                             const struct home *h)
 {
     struct key k = key_store_copy(h->store);
-    struct bytes partner;
+    struct bytes copies;
     return h->store != 0 && store != h->store && store != h->next &&
-           rows_get(a->rows, TABLE_STORE, &k, &partner) &&
-           rows_store_find(a->rows, partner) != store;
+           rows_get(a->rows, TABLE_STORE, &k, &copies) && !store_copies_have(copies, name);
 }
 
 enum lead apply_lead(struct apply *a, struct mailbox_row *m, const struct cursor_row *own,
@@ -324,6 +330,13 @@ static struct cursor_row *sole_of(struct apply *a, struct mailbox_row *m, uint16
     return first;
 }
 
+/* A third store that has not read the message yet delays nothing. */
+static bool is_unproven(struct apply *a, struct mailbox_row *m, const struct message_row *row)
+{
+    uint16_t proven = (uint16_t)(message_sound_slots(row) & ~row->proof.unread);
+    return row->proof.unread != 0 && (proven == 0 || sole_of(a, m, proven) != NULL);
+}
+
 void apply_marks_count(struct apply *a, struct mailbox_row *m, const struct generation *g,
                        uint32_t uid, const struct message_row *row, bool in)
 {
@@ -347,7 +360,7 @@ void apply_marks_count(struct apply *a, struct mailbox_row *m, const struct gene
         add(&sole->sole_bytes, row->size, in);
     }
     struct cursor_row *waits =
-        sole == NULL && row->proof.unread != 0 ? cursor_at(m, row->last_slot) : sole;
+        sole == NULL && is_unproven(a, m, row) ? cursor_at(m, row->last_slot) : sole;
     if (waits != NULL && !row->held) {
         apply_waiting_count(&waits->waiting, uid, row->size, in);
     }

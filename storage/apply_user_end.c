@@ -7,8 +7,9 @@
  *            -> in the shard, `last`: the empty row goes
  *   move     as remove, but the row keeps the next shard and the site of the home. That shard gets
  *            the user before the directory names it. The feeds then report the mailboxes anew
- *   rename   in the shard: the row gets the new name. Mailboxes and entries name the user by number
- *            -> in the directory: the same
+ *   rename   in the directory: it lists both names, as USER_RENAMING
+ *            -> in the shard: the row gets the new name. Other rows name the user by number
+ *            -> in the directory, `last`: the old name goes
  *
  * After a crash a query finds all who are GOING or EMPTY (user_should_end), and the steps begin
  * again. It also finds users who left: their mail was deleted everywhere USER_LEFT_MS ago. A user
@@ -118,6 +119,19 @@ static enum refusal user_stays(struct apply *a, const struct owner_row *owner, u
     return why;
 }
 
+/* In the arena. NULL: rows have failed. */
+static char *copy_text(struct apply *a, struct bytes text)
+{
+    char *copy = arena_alloc(a->arena, text.size + 1);
+    if (copy == NULL) {
+        rows_fail(a->rows, STATUS_NO_MEMORY);
+        return NULL;
+    }
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    return copy;
+}
+
 /* Answers where the user goes. A user who is going already keeps that way. */
 static enum status plan_move(struct apply *a, struct owner_row *row, uint32_t to)
 {
@@ -126,13 +140,10 @@ static enum status plan_move(struct apply *a, struct owner_row *row, uint32_t to
         row->home.store != 0 ? rows_store_state(a->rows, row->home.store, false) : NULL;
     struct bytes from =
         home != NULL ? (struct bytes){(const uint8_t *)home->site, home->site_size} : row->site;
-    char *site = arena_alloc(a->arena, from.size + 1);
+    char *site = copy_text(a, from);
     if (site == NULL) {
-        rows_fail(a->rows, STATUS_NO_MEMORY);
         return STATUS_NO_MEMORY;
     }
-    memcpy(site, from.data, from.size);
-    site[from.size] = '\0';
     enum refusal why = begins ? user_stays(a, row, home != NULL ? home->place : 0) : REFUSAL_NONE;
     if (why != REFUSAL_NONE) {
         return apply_refuse(a, why);
@@ -160,24 +171,38 @@ static bool name_ok(const char *user)
            strncmp(user, QUEUE_USER_PREFIX, strlen(QUEUE_USER_PREFIX)) != 0;
 }
 
+/* In the directory. The priority is a copy in the arena, so it outlives a write. */
+static bool listed_get(struct apply *a, const char *user, struct user_row *out_row)
+{
+    struct key k = key_text(0, apply_text(user));
+    struct bytes value;
+    if (!rows_get(a->rows, TABLE_USER, &k, &value)) {
+        return false;
+    }
+    rows_fail(a->rows, user_row_decode(value, out_row));
+    char *priority = a->rows->failed == OK ? copy_text(a, out_row->priority) : NULL;
+    out_row->priority.data = (const uint8_t *)priority;
+    return priority != NULL;
+}
+
+/* row NULL: the directory forgets the user. */
+static void listed_put(struct apply *a, const char *user, const struct user_row *row)
+{
+    struct key k = key_text(0, apply_text(user));
+    uint8_t bytes[512];
+    if (row == NULL) {
+        rows_delete(a->rows, TABLE_USER, &k);
+    } else {
+        rows_put(a->rows, TABLE_USER, &k, (struct bytes){bytes, user_row_encode(row, bytes)});
+    }
+}
+
 static enum status remove_from_directory(struct apply *a, const Mq__UserRemove *c)
 {
-    struct key k = key_text(0, apply_text(c->user));
-    struct bytes value;
     struct user_row row;
-    if (rows_get(a->rows, TABLE_USER, &k, &value)) {
-        rows_fail(a->rows, user_row_decode(value, &row));
-        if (a->rows->failed != OK || row.shard != c->shard) {
-            return OK;
-        }
-        uint8_t bytes[512];
+    if (listed_get(a, c->user, &row) && row.shard == c->shard) {
         row.shard = c->to;
-        value = (struct bytes){bytes, user_row_encode(&row, bytes)};
-        if (c->to != 0 && apply_shard_known(a, c->to)) {
-            rows_put(a->rows, TABLE_USER, &k, value);
-        } else {
-            rows_delete(a->rows, TABLE_USER, &k);
-        }
+        listed_put(a, c->user, c->to != 0 && apply_shard_known(a, c->to) ? &row : NULL);
     }
     return OK;
 }
@@ -233,13 +258,13 @@ enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c)
 }
 
 /* The same row under another name. `from` is absent when this was done before. */
-static enum status move_row(struct apply *a, enum table t, const Mq__UserRename *c)
+static enum status rename_owner(struct apply *a, const Mq__UserRename *c)
 {
     struct key from = key_text(0, apply_text(c->user)), to = key_text(0, apply_text(c->to));
     struct bytes value;
     uint8_t copy[ROW_BYTES_MAX];
-    bool taken = rows_get(a->rows, t, &to, &value);
-    if (!rows_get(a->rows, t, &from, &value)) {
+    bool taken = rows_get(a->rows, TABLE_OWNER, &to, &value);
+    if (!rows_get(a->rows, TABLE_OWNER, &from, &value)) {
         return taken || a->rows->failed != OK ? OK : apply_refuse(a, REFUSAL_USER_UNKNOWN);
     }
     if (taken) {
@@ -247,8 +272,41 @@ static enum status move_row(struct apply *a, enum table t, const Mq__UserRename 
     }
     memcpy(copy, value.data, value.size);
     value.data = copy;
-    rows_delete(a->rows, t, &from);
-    rows_put_new(a->rows, t, &to, value);
+    rows_delete(a->rows, TABLE_OWNER, &from);
+    rows_put_new(a->rows, TABLE_OWNER, &to, value);
+    return OK;
+}
+
+/* Lists both names. The new one may be reserved already, by an attempt that did not end. */
+static enum status reserve_name(struct apply *a, const Mq__UserRename *c)
+{
+    struct user_row from, to;
+    bool listed = listed_get(a, c->user, &from), taken = listed_get(a, c->to, &to);
+    if (!listed && taken && to.shard == c->shard) {
+        return OK; /* said twice */
+    }
+    if (!listed || from.shard != c->shard || (from.flags & USER_OWNER_APPLIED) == 0) {
+        return apply_refuse(a, REFUSAL_USER_UNKNOWN);
+    }
+    if (taken && (to.shard != c->shard || (to.flags & from.flags & USER_RENAMING) == 0)) {
+        return apply_refuse(a, REFUSAL_USER_EXISTS);
+    }
+    from.flags |= USER_RENAMING;
+    listed_put(a, c->user, &from);
+    listed_put(a, c->to, taken ? &to : &from);
+    return OK;
+}
+
+static enum status drop_old_name(struct apply *a, const Mq__UserRename *c)
+{
+    struct user_row row;
+    if (listed_get(a, c->user, &row) && (row.flags & USER_RENAMING) != 0) {
+        listed_put(a, c->user, NULL);
+    }
+    if (listed_get(a, c->to, &row)) {
+        row.flags &= ~USER_RENAMING;
+        listed_put(a, c->to, &row);
+    }
     return OK;
 }
 
@@ -258,17 +316,45 @@ enum status apply_user_rename(struct apply *a, const Mq__UserRename *c)
         return apply_refuse(a, REFUSAL_USER_NAME);
     }
     if (a->shard == SHARD_DIRECTORY) {
-        return move_row(a, TABLE_USER, c);
+        return c->last ? drop_old_name(a, c) : reserve_name(a, c);
     }
     if (a->rows->system.jobs > 0) {
         return apply_refuse(a, REFUSAL_USER_JOBS); /* some of them name users */
     }
-    enum status s = move_row(a, TABLE_OWNER, c);
+    enum status s = rename_owner(a, c);
     rows_owner_forget(a->rows, apply_text(c->user));
     if (s == OK) {
         apply_home_renamed(a, apply_text(c->to));
     }
     return s;
+}
+
+enum status apply_user_check(struct apply *a, const Mq__UserCheck *c)
+{
+    struct user_row listed;
+    struct owner_row row;
+    if (!apply_name_ok(apply_text(c->user), USER_BYTES_MAX)) {
+        return apply_refuse(a, REFUSAL_USER_NAME);
+    }
+    apply_answer_user(a, 0, 0);
+    rows_flush(a->rows); /* user_should_end() reads the environment */
+    if (listed_get(a, c->user, &listed)) {
+        a->user.state = MQ__RESULT_USER__STATE__PRESENT;
+        a->user.shard = listed.shard;
+        a->user.flags = listed.flags;
+        a->user.priority = (char *)(uintptr_t)listed.priority.data;
+    } else if (apply_owner_get(a, apply_text(c->user), &row)) {
+        struct key k = key_u32(row.number);
+        struct bytes key, value;
+        bool end = false;
+        rows_fail(a->rows, user_should_end(a->rows->txn, &row, a->rows->system.time_ms, &end));
+        a->user.state = row.stage != OWNER_LIVES ? MQ__RESULT_USER__STATE__GOING
+                        : end                    ? MQ__RESULT_USER__STATE__LEFT
+                                                 : MQ__RESULT_USER__STATE__PRESENT;
+        a->user.shard = row.moves_to;
+        a->user.entries = seek_own(a, TABLE_DICT, &k, &key, &value);
+    }
+    return a->rows->failed;
 }
 
 /* ---- the job ---- */

@@ -1,6 +1,6 @@
 /* The age of the oldest message that waits for its copy. A message waits when only one site has it,
  * unless it is a held deletion. It may wait in a mailbox that the other site lacks entirely. It
- * also waits until each store has read it back (apply_readback.c).
+ * also waits until two sites have read it back (apply_readback.c).
  *
  * Messages carry no time of their own. Each cursor has two groups of them instead:
  *

@@ -145,6 +145,23 @@ static Mq__User *make_user(struct query *q, struct bytes name, struct bytes valu
     return u;
 }
 
+/* A user of a shard that is not the directory. */
+static Mq__User *make_owner(struct query *q, struct bytes name, struct bytes value)
+{
+    struct owner_row row;
+    bool ends = false;
+    Mq__User *u = query_alloc(q, sizeof(*u));
+    query_fail(q, owner_row_decode(value, &row));
+    if (q->failed != OK) {
+        return NULL;
+    }
+    query_fail(q, user_should_end(q->txn, &row, q->system.time_ms, &ends));
+    mq__user__init(u);
+    u->name = query_string(q, name);
+    u->ends = ends;
+    return u;
+}
+
 static enum status query_user(struct query *q, const Mq__QueryUser *c)
 {
     struct bytes name = apply_text(c->user);
@@ -164,18 +181,25 @@ static enum status query_user(struct query *q, const Mq__QueryUser *c)
     return OK;
 }
 
+static bool is_behind(struct bytes name, struct bytes until)
+{
+    int order = memcmp(name.data, until.data, name.size < until.size ? name.size : until.size);
+    return order > 0 || (order == 0 && name.size > until.size);
+}
+
 static enum status query_users(struct query *q, const Mq__QueryUsers *c)
 {
     struct env_cursor *rows;
     struct bytes key;
     struct bytes value;
-    struct bytes after = apply_text(c->after);
+    struct bytes after = apply_text(c->after), until = apply_text(c->until);
     uint32_t limit = query_limit(c->limit);
     if (after.size > USER_BYTES_MAX) {
         return STATUS_INVALID;
     }
     q->result.users = query_alloc(q, limit * sizeof(*q->result.users));
-    enum status s = env_cursor_open(q->txn, TABLE_USER, &rows);
+    bool directory = q->db->shard == SHARD_DIRECTORY;
+    enum status s = env_cursor_open(q->txn, directory ? TABLE_USER : TABLE_OWNER, &rows);
     if (s != OK || q->failed != OK) {
         query_fail(q, s);
         return OK;
@@ -185,9 +209,10 @@ static enum status query_users(struct query *q, const Mq__QueryUsers *c)
         memcmp(key.data, after.data, key.size) == 0) {
         s = env_cursor_next(rows, &key, &value);
     }
-    for (; s == OK && q->failed == OK && query_room(q, q->result.n_users, limit);
+    for (; s == OK && q->failed == OK && (until.size == 0 || !is_behind(key, until)) &&
+           query_room(q, q->result.n_users, limit);
          s = env_cursor_next(rows, &key, &value)) {
-        Mq__User *u = make_user(q, key, value);
+        Mq__User *u = directory ? make_user(q, key, value) : make_owner(q, key, value);
         if (u != NULL) {
             q->result.users[q->result.n_users++] = u;
         }

@@ -25,6 +25,7 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->since_ms = row->since_ms;
         h->repair = row->repair;
         h->repair_ms = row->repair_ms;
+        h->repair_store = query_store_name(q, row->repair != REPAIR_NONE ? row->repair_store : 0);
         h->arrived = row->arrived;
         h->changed_ms = row->changed_ms;
         h->undelete = row->undelete.since_ms != 0 ? query_alloc(q, sizeof(*h->undelete)) : NULL;

@@ -194,7 +194,7 @@ enum status query_stores(struct query *q, const Mq__QueryStores *c)
 
 struct loss {
     struct query *q;
-    uint32_t place; /* of the site; 0: no store stands there */
+    uint32_t place, other_place; /* of the sites; 0: no store stands there */
     uint32_t limit;
     uint32_t scanned;
     size_t messages;                 /* on this page */
@@ -225,6 +225,7 @@ static uint32_t place_of(struct loss *l, uint32_t store)
 struct slots {
     uint16_t here, elsewhere;
     uint64_t sole;
+    bool incomplete; /* a store elsewhere lacks messages */
 };
 
 static struct slots slots_of(struct loss *l, const struct mailbox_row *m)
@@ -235,11 +236,13 @@ static struct slots slots_of(struct loss *l, const struct mailbox_row *m)
         if (!mailbox_cursor_live(m, c)) {
             continue;
         }
-        if (place_of(l, c->store) == l->place) {
+        uint32_t place = place_of(l, c->store);
+        if (place == l->place || (place != 0 && place == l->other_place)) {
             s.here = (uint16_t)(s.here | (1u << c->slot));
             s.sole += c->sole_messages;
         } else {
             s.elsewhere = (uint16_t)(s.elsewhere | (1u << c->slot));
+            s.incomplete |= c->messages - c->damaged < m->current.messages;
         }
     }
     return s;
@@ -332,7 +335,8 @@ static void list_box(struct loss *l, const struct mailbox_row *m, void *arg)
     bool resumed = l->after == AFTER_UID && memcmp(l->guid, m->guid, sizeof(l->guid)) == 0;
     struct slots slots = slots_of(l, m);
     bool whole = slots.here != 0 && slots.elsewhere == 0;
-    bool wanted = whole || (slots.here != 0 && (slots.sole > 0 || m->clearing != 0));
+    bool wanted = whole || (slots.here != 0 && (slots.sole > 0 || m->clearing != 0 ||
+                                                (l->other_place != 0 && slots.incomplete)));
     if (page_full(l)) {
         l->full = true;
         return;
@@ -456,7 +460,7 @@ static void loss_of_user(struct loss *l, const struct owner_row *owner, bool res
             q->result.loss_users[q->result.n_loss_users++] = u;
         }
     }
-    if (l->place != 0) {
+    if (l->place != 0 || l->other_place != 0) {
         each_box(l, owner->number, resumed && l->after == AFTER_MAILBOX, list_box, NULL);
     }
 }
@@ -536,13 +540,22 @@ static void loss_page(struct loss *l, struct env_cursor *owners)
     query_fail(q, s == STATUS_NOT_FOUND ? OK : s);
 }
 
+static uint32_t place_of_site(struct query *q, struct bytes site)
+{
+    struct key k = key_text('s', site);
+    struct bytes value;
+    return site.size > 0 && query_get(q, TABLE_STORE, &k, &value) && value.size == 4
+               ? get_le32(value.data)
+               : 0;
+}
+
 enum status query_loss(struct query *q, const Mq__QueryLoss *c)
 {
     struct env_cursor *owners;
-    struct bytes value;
-    struct bytes site = apply_text(c->site);
+    struct bytes site = apply_text(c->site), other = apply_text(c->other_site);
     struct loss *l = query_alloc(q, sizeof(*l));
-    if ((site.size == 0) != (c->held || c->large) || site.size > SITE_BYTES_MAX) {
+    if ((site.size == 0) != (c->held || c->large) || site.size > SITE_BYTES_MAX ||
+        other.size > SITE_BYTES_MAX) {
         return STATUS_INVALID;
     }
     if (l == NULL) {
@@ -556,10 +569,8 @@ enum status query_loss(struct query *q, const Mq__QueryLoss *c)
     if (!read_after(l, c->after)) {
         return STATUS_INVALID;
     }
-    struct key k = key_text('s', site);
-    if (site.size > 0 && query_get(q, TABLE_STORE, &k, &value) && value.size == 4) {
-        l->place = get_le32(value.data);
-    }
+    l->place = place_of_site(q, site);
+    l->other_place = place_of_site(q, other);
     q->result.loss_users = query_alloc(q, l->limit * sizeof(*q->result.loss_users));
     q->result.loss_mailboxes = query_alloc(q, (size_t)l->limit * sizeof(*q->result.loss_mailboxes));
     l->rows = query_alloc(q, l->limit * sizeof(*l->rows));

@@ -89,14 +89,13 @@ void query_find_reader(struct query *q)
     }
 }
 
-/* The user's home says to which store it copies its users (StorePosition). Only the certificate of
+/* The user's home says to which stores it copies its users (StorePosition). Only the certificate of
  * that home can say so, and it gives its mail away anyway. */
 bool query_copies_to(struct query *q, uint32_t home, const char *store)
 {
     struct key k = key_store_copy(home);
-    struct bytes copy;
-    return query_get(q, TABLE_STORE, &k, &copy) && copy.size == strlen(store) &&
-           memcmp(copy.data, store, copy.size) == 0;
+    struct bytes copies;
+    return query_get(q, TABLE_STORE, &k, &copies) && store_copies_have(copies, apply_text(store));
 }
 
 void query_know_user(struct query *q, const struct owner_row *owner)
@@ -320,6 +319,7 @@ static Mq__MessageRow *make_message(struct query *q, uint32_t uid, const struct 
     m->internal_date = row->date;
     m->size = row->size;
     r->disputed = message_disputed(row);
+    r->held = row->held;
     m->body_hash =
         query_data(q, r->disputed ? (struct bytes){row->hash.data, HASH_BYTES} : row->hash);
     fill_keywords(q, row, m);
@@ -575,28 +575,17 @@ static bool seek_store(struct query *q, const struct mailbox_row *m, void *arg)
     return true;
 }
 
-static bool is_wanted(struct query *q, const struct owner_row *owner, uint32_t store)
-{
-    bool wanted = false;
-    if (store == 0) {
-        q->scanned += owner->mailboxes;
-        query_fail(q, user_should_end(q->txn, owner, q->system.time_ms, &wanted));
-    } else {
-        query_each_mailbox(q, owner->number, (ProtobufCBinaryData){0, NULL}, seek_store, &store);
-        wanted = store == 0;
-    }
-    return q->failed == OK && wanted;
-}
-
 struct user_list {
-    uint32_t store; /* whose users are wanted; 0: those whose record should end */
+    uint32_t store; /* whose users are wanted */
     uint32_t limit;
 };
 
 static bool add_user(struct query *q, struct bytes user, const struct owner_row *owner, void *arg)
 {
     const struct user_list *l = arg;
-    Mq__User *u = is_wanted(q, owner, l->store) ? query_alloc(q, sizeof(*u)) : NULL;
+    uint32_t sought = l->store;
+    query_each_mailbox(q, owner->number, (ProtobufCBinaryData){0, NULL}, seek_store, &sought);
+    Mq__User *u = q->failed == OK && sought == 0 ? query_alloc(q, sizeof(*u)) : NULL;
     if (u != NULL) {
         mq__user__init(u);
         u->name = query_string(q, user);
@@ -623,13 +612,8 @@ enum status query_cursors(struct query *q, const Mq__QueryCursors *c)
     if (s != OK) {
         return s;
     }
-    if ((store.size == 0 && !users) || store.size > STORE_BYTES_MAX ||
-        c->after.len > USER_BYTES_MAX) {
+    if (store.size == 0 || store.size > STORE_BYTES_MAX || c->after.len > USER_BYTES_MAX) {
         return STATUS_INVALID;
-    }
-    if (store.size == 0) {
-        list_users(q, 0, c);
-        return OK;
     }
     q->result.cursors = query_alloc(q, l.limit * sizeof(*q->result.cursors));
     struct key name = key_text('n', store);

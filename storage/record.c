@@ -300,10 +300,14 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
         w32(&p, r->moves_to);
         w8(&p, r->home.arrived);
     }
-    if (r->home.repair != 0 && r->home.undelete.since_ms != 0) {
+    bool names_copy = r->home.repair != 0 && r->home.repair_store != 0;
+    if (names_copy || (r->home.repair != 0 && r->home.undelete.since_ms != 0)) {
         w64(&p, r->home.undelete.since_ms);
         w64(&p, r->home.undelete.folder);
         w8(&p, r->home.undelete.moved);
+    }
+    if (names_copy) {
+        w32(&p, r->home.repair_store);
     }
     return (size_t)(p.at - out);
 }
@@ -338,6 +342,7 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.undelete.since_ms = more ? r64(&e) : 0;
     out_r->home.undelete.folder = more ? r64(&e) : 0;
     out_r->home.undelete.moved = more && r8(&e) != 0;
+    out_r->home.repair_store = e.left > 0 ? r32(&e) : 0;
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
 }
 
@@ -823,6 +828,18 @@ void mailbox_cursor_remove(struct mailbox_row *m, uint8_t slot)
 }
 
 /* ---- stores ---- */
+
+bool store_copies_have(struct bytes row, struct bytes name)
+{
+    if (name.size == 0 || name.size > row.size) {
+        return false;
+    }
+    size_t rest = row.size - name.size;
+    return (memcmp(row.data, name.data, name.size) == 0 &&
+            (rest == 0 || row.data[name.size] == 0)) ||
+           (rest > 0 && row.data[rest - 1] == 0 &&
+            memcmp(row.data + rest, name.data, name.size) == 0);
+}
 
 size_t store_row_encode(const struct store_row *r, uint8_t *out)
 {

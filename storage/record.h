@@ -4,11 +4,11 @@
  * Each table states how many rows it may have, and what removes them:
  *
  *   position    1 row, not replicated: index, term and digest of the last commit
- *   system      2 rows: the counters of the shard, and the layout (directory)
+ *   system      the counters of the shard, the fence for changes of users, the layout (directory)
  *   user        directory: one for each user; removed by `user remove`, and when the user has left
  *   owner       one for each user of this shard; removed in the same way (storage/apply_user_end.c)
  *   store       four for each store (name -> number, number -> name, number -> state and sums,
- *               number -> name of its copy), one for each site, one for the sums of the shard; <=
+ *               number -> its copies), one for each site, one for the sums of the shard; <=
  *               STORES_MAX stores. `store forget` and ticks remove them, and leave a row that says
  *               that the number is free. Also one for each cursor of a mailbox whose messages wait
  *               for their copy (apply_waiting.c); removed with the last of these
@@ -105,6 +105,7 @@ extern const char *const table_names[TABLE_COUNT];
 #define SITE_BYTES_MAX         63u
 #define HOME_TEXT_BYTES_MAX    200u     /* what an administrator says about a move */
 #define USER_OWNER_APPLIED     1u       /* flag of UserAssign: the shard has applied the owner */
+#define USER_RENAMING          2u       /* flag of both names of a rename; the shard has one */
 #define USERS_BY_HOST_MAX      1000000u /* new users that one certificate may report */
 
 struct key {
@@ -127,7 +128,7 @@ struct key key_text(
     struct bytes text); /* store name ('n'), site ('s'); prefix 0: none (user, owner) */
 struct key key_store_number(uint32_t number);
 struct key key_store_state(uint32_t number); /* 0: the sums of the shard */
-struct key key_store_copy(uint32_t number);  /* the store that its users are copied to */
+struct key key_store_copy(uint32_t number);  /* the stores that its users are copied to */
 struct key key_store_free(uint32_t number);  /* of a store that was forgotten */
 struct key key_allowance(uint8_t table, uint32_t owner, uint64_t taker);
 struct key key_mailbox(uint32_t owner, const uint8_t guid[MAILBOX_GUID_BYTES]);
@@ -178,6 +179,7 @@ struct home {
     uint64_t since_ms;
     uint8_t repair;           /* enum repair of proto/states.h */
     uint64_t repair_ms;       /* when it was ordered */
+    uint32_t repair_store;    /* the copy that it is for; 0: the partner of the home */
     uint64_t changed_ms;      /* for the watch of the feeds (query_home.c) */
     struct undelete undelete; /* belongs to the repair */
     bool arrived;             /* it was the home in the shard that the user had before */
@@ -216,7 +218,7 @@ struct owner_row {
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (155u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (159u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */
@@ -465,6 +467,9 @@ enum status allowance_row_decode(struct bytes b, struct allowance_row *out_r);
 size_t job_row_encode(const struct job_row *r, uint8_t *out);
 enum status job_row_decode(struct bytes b, struct job_row *out_r);
 
+/* The row of key_store_copy() has one or two names, with a NUL between them. Is this one of
+ * them? */
+bool store_copies_have(struct bytes row, struct bytes name);
 size_t store_row_encode(const struct store_row *r, uint8_t *out);
 /* number comes from the key. Fails with CORRUPT. */
 enum status store_row_decode(uint32_t number, struct bytes b, struct store_row *out_r);

@@ -46,7 +46,10 @@ const struct option_row option_rows[] = {
     ROW("address", 0, false, OPTION_TEXT, address, "ADDRESS",
         "host:port at which the other nodes reach the node"),
     ROW("log-key", 0, false, OPTION_TEXT, log_key, "FILE",
-        "log.key of a data node (default: one that init has left beside the CA)"),
+        "log.key of a data node (default: the installed one, or one that init has left beside the "
+        "CA or beside the directory of --config)"),
+    ROW("keep", 0, false, OPTION_TEXT, keep, "FILE",
+        "this certificate, and newer ones with its name, stay good"),
     ROW("durability", 0, false, OPTION_TEXT, durability, "MODE",
         "cross-site: a write waits for two sites. majority: it does not"),
     ROW("for", 0, false, OPTION_DURATION, for_ms, "TIME", "it ends by itself after this time"),

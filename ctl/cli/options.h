@@ -37,7 +37,7 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     int state; /* Mq__QueueItem__State; 0 = any */
     const char *recipient;
     const char *from, *out, *ca, *to, *user, *priority, *role, *name, *prefix, *site, *store;
-    const char *old_host, *address, *log_key, *durability;
+    const char *old_host, *address, *log_key, *durability, *keep;
     uint64_t for_ms;
     bool no_wait, moved;
     const char *folder, *good;

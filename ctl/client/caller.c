@@ -32,9 +32,11 @@ struct target {
     char host[160];                /* empty = unix socket */
     char port[8];
     char path[108];
+    bool witness; /* as its certificate has shown */
 };
 
 struct caller {
+    const struct ctl_config *config;
     struct tls_context *tls;
     struct uuid cluster_expected, cluster_seen;
     struct target targets[TARGETS_MAX];
@@ -169,6 +171,7 @@ enum status caller_open(const struct ctl_config *config, const struct options *o
     }
     c->fd = -1;
     c->log = log;
+    c->config = config;
     c->cluster_expected = config->cluster_id;
     c->read_buffer = malloc(READ_BYTES);
     enum status s = c->read_buffer != NULL ? targets_find(c, config, options, e) : STATUS_NO_MEMORY;
@@ -224,6 +227,22 @@ const struct tls_identity *caller_identity(const struct caller *c)
 struct uuid caller_cluster(const struct caller *c)
 {
     return c->cluster_seen;
+}
+
+bool caller_pass_witnesses(struct caller *c)
+{
+    return caller_met_only_witnesses(c) &&
+           targets_of_config(c, c->config, NULL, &(struct error){0}) == OK;
+}
+
+bool caller_met_only_witnesses(const struct caller *c)
+{
+    for (unsigned i = 0; i < c->targets_n; i++) {
+        if (!c->targets[i].witness) {
+            return false;
+        }
+    }
+    return true;
 }
 
 unsigned caller_present(const struct caller *c)
@@ -395,6 +414,11 @@ enum status caller_dial(struct caller *c, const char *node, const char *address,
         snprintf(given.name, sizeof(given.name), "%s", node);
         t = &given;
     }
+    const struct ctl_config *own = c->config; /* requests on a unix socket have needed no TLS */
+    if (c->tls == NULL && own->key[0] != '\0' &&
+        tls_context_new(own->ca, own->certificate, own->key, &c->tls, e) != OK) {
+        return e->status;
+    }
     if (t == NULL || c->tls == NULL) {
         return error_set(e, STATUS_INVALID,
                          "node %s can only be asked over TCP. Configure [cluster] node and [tls] "
@@ -445,7 +469,7 @@ static void last_words(struct caller *c)
 
 static enum status connect_now(struct caller *c, uint64_t deadline_at_ms, struct error *e)
 {
-    const struct target *t = &c->targets[c->now];
+    struct target *t = &c->targets[c->now];
     char text[300];
     const char *why = NULL;
     uint64_t until = caller_now_ms() + CALLER_CONNECT_MS_MAX;
@@ -473,6 +497,7 @@ static enum status connect_now(struct caller *c, uint64_t deadline_at_ms, struct
         return s;
     }
     if (s != OK) {
+        t->witness = client_met_witness(&c->client);
         last_words(c);
         (void)error_set(e, s == STATUS_CLOSED || s == STATUS_TIMEOUT ? STATUS_UNREACHABLE : s,
                         "%s: %s", target_text(t, text),
@@ -693,6 +718,9 @@ enum status caller_call(struct caller *c, Mq__RequestHeader *header, struct byte
                 pause_ms(CALLER_PAUSE_MS, deadline_at_ms);
             }
             continue;
+        }
+        if ((flags & CALL_THIS_NODE) == 0) {
+            (void)caller_pass_witnesses(c);
         }
         failed(c, &k, s, &now);
         bool tired =

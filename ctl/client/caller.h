@@ -63,6 +63,10 @@ struct burst_call {
  * It repeats nothing, and does nothing without a connection. The calls must be safe to repeat. An
  * UNKNOWN outcome stays until the call is applied. */
 void caller_burst(struct caller *c, struct burst_call *calls, size_t n, uint64_t deadline_at_ms);
+/* A call to witnesses goes on to the nodes of the configuration, unless it is CALL_THIS_NODE. */
+bool caller_met_only_witnesses(const struct caller *c);
+/* In that case it adds all nodes of the configuration, and returns true. */
+bool caller_pass_witnesses(struct caller *c);
 unsigned caller_nodes_n(const struct caller *c);
 /* The node, counted from 0, that the next call tries first. It is the node that answered last, or
  * the one after the node that failed last. */

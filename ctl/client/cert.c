@@ -17,6 +17,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "base/text.h"
 #include "base/sentence.h"
 
 #define PATH_BYTES 4096
@@ -71,6 +72,25 @@ static enum status key_write(const char *path, EVP_PKEY *key, struct error *e)
                ? s
                : file_finish(f, path,
                              PEM_write_PKCS8PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) == 1, e);
+}
+
+enum status cert_renew(const char *ca_dir, const char *certificate_file, const char *key_file,
+                       struct tls_identity *out_identity, struct error *e)
+{
+    struct cert_request request = {.like = certificate_file};
+    char certificate[PATH_MAX + 8], key[PATH_MAX + 8];
+    struct stat old;
+    text_format(certificate, sizeof(certificate), "%s.new", certificate_file);
+    text_format(key, sizeof(key), "%s.new", key_file);
+    (void)unlink(certificate);
+    (void)unlink(key);
+    enum status s = tls_identity_read(certificate_file, &request.identity, e);
+    s = s == OK ? cert_issue(ca_dir, &request, certificate, key, e) : s;
+    if (s == OK && ((stat(key_file, &old) == 0 && chown(key, old.st_uid, old.st_gid) != 0) ||
+                    rename(key, key_file) != 0 || rename(certificate, certificate_file) != 0)) {
+        s = error_set(e, status_from_errno(errno), "%s: %s", key_file, strerror(errno));
+    }
+    return s == OK ? tls_identity_read(certificate_file, out_identity, e) : s;
 }
 
 enum status cert_log_key_write(const char *path, const char *line, struct error *e)
@@ -321,6 +341,17 @@ static const char *usage_of(const struct cert_request *r)
     return r->identity.kind == TLS_OPERATOR ? "clientAuth" : "serverAuth,clientAuth";
 }
 
+static bool names_copy(X509 *x, const char *file)
+{
+    BIO *in = BIO_new_file(file, "r");
+    X509 *old = in != NULL ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+    int at = old != NULL ? X509_get_ext_by_NID(old, NID_subject_alt_name, -1) : -1;
+    bool ok = at >= 0 && X509_add_ext(x, X509_get_ext(old, at), -1) == 1;
+    X509_free(old);
+    BIO_free(in);
+    return ok;
+}
+
 static bool leaf_fill(X509 *x, const struct ca *ca, const struct cert_request *r, const char *san)
 {
     const char *usage = usage_of(r);
@@ -330,7 +361,9 @@ static bool leaf_fill(X509 *x, const struct ca *ca, const struct cert_request *r
            (usage[0] == '\0' || extension_add(x, ca->x, NID_ext_key_usage, usage)) &&
            extension_add(x, ca->x, NID_subject_key_identifier, "hash") &&
            extension_add(x, ca->x, NID_authority_key_identifier, "keyid") &&
-           (san[0] == '\0' || extension_add(x, ca->x, NID_subject_alt_name, san)) &&
+           (r->like != NULL
+                ? names_copy(x, r->like)
+                : san[0] == '\0' || extension_add(x, ca->x, NID_subject_alt_name, san)) &&
            X509_sign(x, ca->key, EVP_sha256()) > 0;
 }
 
@@ -370,16 +403,10 @@ bool cert_warning(const struct tls_identity *own, uint64_t now_ms, char out_text
         return false;
     }
     const char *kind = tls_identity_kind_name(own->kind);
-    char flags[TLS_URI_MAX] = "";
-    if (own->kind == TLS_OPERATOR) {
-        snprintf(flags, sizeof(flags), " --role %s", own->role);
-    } else if (own->kind == TLS_HOST) {
-        snprintf(flags, sizeof(flags), " --site %s --store %s", own->site, own->store);
-    }
     snprintf(
         out_text, CERT_WARNING_SIZE,
         "the certificate of %s %s, which this uses, expires in %s. What to do: clusterctl cert "
-        "issue %s %s%s where the cluster's CA is, and install what it makes",
-        kind, own->name, span_format(left_ms, span), kind, own->name, flags);
+        "renew where the cluster's CA is, and install what it makes",
+        kind, own->name, span_format(left_ms, span));
     return true;
 }

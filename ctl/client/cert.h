@@ -26,6 +26,7 @@ struct cert_request {
     int64_t not_before_s,
         not_after_s;       /* relative to now; both 0 = from 5 minutes ago for CERT_DAYS */
     bool without_identity; /* no mq:// name */
+    const char *like;      /* a certificate whose names it gets instead; NULL: none */
     const char *usage;     /* extended key usage; NULL = by kind; "" = none */
 };
 
@@ -38,6 +39,10 @@ enum status cert_ca_new(const char *dir, const char *cluster_name, struct error 
  * 0600. */
 enum status cert_issue(const char *ca_dir, const struct cert_request *request,
                        const char *certificate_file, const char *key_file, struct error *e);
+/* Replaces both files by a new certificate with the same names, and a new key with the same owner.
+ * Also fails as tls_identity_read does. */
+enum status cert_renew(const char *ca_dir, const char *certificate_file, const char *key_file,
+                       struct tls_identity *out_identity, struct error *e);
 /* A new file (0600) with this key of the log (proto/seal.h). */
 enum status cert_log_key_write(const char *path, const char *line, struct error *e);
 /* Returns true if our own certificate expires within CERT_WARN_MS; out_text then says so, and what

@@ -350,12 +350,21 @@ uint64_t ctl_limit(const struct ctl *c)
 
 /* ---- the program ---- */
 
+const char *ctl_config_given(const struct ctl *c)
+{
+    const char *file = c->arguments.options.config;
+    return file != NULL ? file : getenv("MAILQUORUM_CONFIG");
+}
+
 static enum status configure(struct ctl *c, struct error *e)
 {
     const struct options *o = &c->arguments.options;
-    const char *file = o->config != NULL ? o->config : getenv("MAILQUORUM_CONFIG");
+    const char *file = ctl_config_given(c);
     bool given = file != NULL;
     enum status s = ctl_config_load(given ? file : CTL_CONFIG_FILE, &c->config, e);
+    if (s == STATUS_NOT_FOUND && !given && ctl_config_load(NODE_CONFIG_FILE, &c->config, e) == OK) {
+        return OK;
+    }
     bool all_sockets = o->nodes.n > 0;
     for (unsigned i = 0; i < o->nodes.n; i++) {
         all_sockets = all_sockets && strncmp(o->nodes.items[i], "unix:", 5) == 0;

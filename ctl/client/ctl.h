@@ -66,6 +66,8 @@ struct ctl {
 /* Reads the configuration and opens the caller, before every command that is not OFFLINE. Fails
  * with the errors of ctl_config_load and caller_open. */
 enum status ctl_connect(struct ctl *c);
+/* The file of --config or of MAILQUORUM_CONFIG; NULL without both. */
+const char *ctl_config_given(const struct ctl *c);
 /* Ends the process by force if it still runs a little after deadline_at_ms. */
 void ctl_limit_time(const struct ctl *c);
 /* A long command has got further, and has more to do. The time limit begins again, and standard

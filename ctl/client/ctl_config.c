@@ -2,7 +2,10 @@
 #include "ctl/client/ctl_config.h"
 
 #include <ini.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "base/text.h"
 
 static const struct setting rows[] = {
     SETTING_STRING("cluster", "name", struct ctl_config, cluster_name, "",
@@ -20,13 +23,62 @@ static const struct setting rows[] = {
                    "key of this certificate, readable by its owner only"),
 };
 
+/* What clusterctl takes from mailquorumd.conf. The node judges the other lines. */
+static const struct setting node_rows[] = {
+    SETTING_STRING("node", "socket", struct ctl_config, socket, "", ""),
+    SETTING_STRING("tls", "ca", struct ctl_config, ca, "", ""),
+    SETTING_STRING("tls", "certificate", struct ctl_config, certificate, "", ""),
+    SETTING_STRING("tls", "key", struct ctl_config, key, "", ""),
+    SETTING_STRING("cluster", "bootstrap", struct ctl_config, bootstrap, "", ""),
+    SETTING_STRING("raft", "log_key", struct ctl_config, log_key, "", ""),
+};
+
+struct node_file {
+    struct ctl_config *config;
+    bool is; /* the file has the section [node] */
+};
+
+static enum status on_node_line(void *arg, const char *section, const char *key, const char *value,
+                                unsigned line, struct error *e)
+{
+    struct node_file *f = arg;
+    (void)line;
+    (void)e;
+    f->is |= strcmp(section, "node") == 0;
+    for (size_t i = 0; i < sizeof(node_rows) / sizeof(node_rows[0]); i++) {
+        const struct setting *row = &node_rows[i];
+        if (strcmp(row->section, section) == 0 && strcmp(row->key, key) == 0) {
+            text_format((char *)f->config + row->offset, row->size, "%s", value);
+        }
+    }
+    return OK;
+}
+
+static enum status load(const char *file, struct bytes text, struct ctl_config *c, struct error *e)
+{
+    struct node_file node = {.config = c};
+    enum status s = settings_walk(ini_parse_stream, file, text, on_node_line, &node, e);
+    if (!node.is) {
+        memset(c, 0, sizeof(*c));
+        return settings_load(ini_parse_stream, file, text, rows, sizeof(rows) / sizeof(rows[0]), c,
+                             e);
+    }
+    return s == OK && c->socket[0] == '\0'
+               ? error_set(e, STATUS_INVALID, "%s: this node has no socket: add [node] socket",
+                           file)
+               : s;
+}
+
 enum status ctl_config_load(const char *file, struct ctl_config *out_c, struct error *e)
 {
     struct ctl_config c;
+    struct bytes text;
+    uint8_t *data = NULL;
     memset(&c, 0, sizeof(c));
     ini_max_line = SETTINGS_LINE_BYTES_MAX;
-    enum status s =
-        settings_load_file(ini_parse_stream, file, rows, sizeof(rows) / sizeof(rows[0]), &c, e);
+    enum status s = settings_read_file(file, &text, &data, e);
+    s = s == OK ? load(file, text, &c, e) : s;
+    free(data);
     if (s != OK) {
         return s;
     }

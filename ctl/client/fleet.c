@@ -96,7 +96,9 @@ enum status fleet_ask(struct ctl *c, struct fleet_node *n, Mq__Admin *admin,
         return s;
     }
     if (s != OK) {
-        n->retry_at_ms = caller_now_ms() + FLEET_RETRY_MS;
+        bool skipped = caller_met_only_witnesses(n->caller) && c->arguments.options.nodes.n == 0;
+        n->retry_at_ms = skipped ? UINT64_MAX : caller_now_ms() + FLEET_RETRY_MS;
+        n->why = skipped ? (struct error){0} : n->why;
         return s;
     }
     *out_result = mq__admin_result__unpack(NULL, n->answer.payload.size, n->answer.payload.data);
@@ -120,10 +122,11 @@ void fleet_source(const struct ctl *c, const struct fleet *f, struct screen *s)
 
 enum exit_code fleet_judge(const struct fleet *f, struct screen *s)
 {
-    unsigned silent = 0;
+    unsigned silent = 0, witnesses = 0;
     for (unsigned i = 0; i < f->n; i++) {
         char text[700];
         if (f->nodes[i].why.text[0] == '\0') {
+            witnesses += f->nodes[i].retry_at_ms == UINT64_MAX;
             continue;
         }
         text_format(text, sizeof(text),
@@ -134,7 +137,7 @@ enum exit_code fleet_judge(const struct fleet *f, struct screen *s)
         s->severity = s->severity > SEVERITY_YELLOW ? s->severity : SEVERITY_YELLOW;
         silent++;
     }
-    if (silent == f->n) {
+    if (silent + witnesses == f->n) {
         return EXIT_UNREACHABLE;
     }
     return s->severity >= SEVERITY_YELLOW ? EXIT_DEGRADED : EXIT_HEALTHY;

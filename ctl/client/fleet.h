@@ -1,6 +1,6 @@
 /* A fleet has a connection to every node. It asks for what only the node itself knows: its events,
  * operations and configuration. A node that does not answer delays the others once, for
- * FLEET_MS_MAX. The fleet then skips that node for a while. */
+ * FLEET_MS_MAX. The fleet then skips that node for a while. A witness is not asked. */
 #ifndef MQ_CTL_CLIENT_FLEET_H
 #define MQ_CTL_CLIENT_FLEET_H
 
@@ -13,9 +13,9 @@
 struct fleet_node {
     char name[SETTING_ITEM_MAX]; /* as it is called on the line or in the configuration */
     struct caller *caller;
-    uint64_t retry_at_ms;      /* not asked before; 0 = any time */
+    uint64_t retry_at_ms;      /* not asked before; 0 = any time; UINT64_MAX: a witness */
     struct call_answer answer; /* of the last question */
-    struct error why;          /* text empty: it answered */
+    struct error why;          /* text empty: it answered, or it is a witness */
 };
 
 struct fleet {

@@ -14,6 +14,10 @@ static enum status look(struct layout_change *l)
 {
     enum status s = ctl_newest_layout(l->c, &l->before);
     s = s == OK ? status_fetch(l->c, STATUS_EXPLAIN_NOTHING) : s;
+    for (unsigned i = 0; s == OK && l->view == NULL && i < l->c->view->shards_n; i++) {
+        const struct view_shard *seen = &l->c->view->shards[i];
+        l->leaderless[seen->shard % SHARDS_MAX] = seen->leader < 0;
+    }
     l->view = l->c->view;
     return s;
 }
@@ -67,6 +71,21 @@ static bool keeps_quorum(const struct layout_change *l, const struct view_shard 
     return s->leader >= 0 && good > s->voters / 2 && good_stay > stay / 2 && data > 0;
 }
 
+/* A shard without a leader blocks no change, unless the change takes a vote or a state from it. */
+static bool is_left_alone(const struct layout_change *l, const struct view_shard *s)
+{
+    for (unsigned i = 0; i < s->replicas_n; i++) {
+        const struct view_replica *r = &s->replicas[i];
+        const Mq__LayoutNode *n = layout_node(&l->next->message, l->view->nodes[r->node].node);
+        if (r->voter && r->ok && (!shall_vote(n) || n->joined == l->next->message.version)) {
+            return false;
+        }
+    }
+    screen_line(&l->c->screen, "  warning: %s has no leader. It changes when it has one again",
+                s->name);
+    return true;
+}
+
 /* In a new shard suspended nodes vote too, until it has a leader. */
 static bool most_are_up(const struct cluster_view *v)
 {
@@ -107,14 +126,16 @@ static void check_all(struct plan *p, struct layout_change *l)
         const struct view_shard *seen = cluster_view_shard(l->view, s->shard);
         unsigned voters = voters_of(next, s, NULL);
         bool few = voters < VOTERS_MIN && seen != NULL && voters < seen->voters;
-        bool works = was == NULL ? most_are_up(l->view) : seen != NULL && keeps_quorum(l, seen);
+        bool works = was == NULL ? most_are_up(l->view)
+                                 : seen != NULL && (seen->leader < 0 ? is_left_alone(l, seen)
+                                                                     : keeps_quorum(l, seen));
         weak = works ? weak : "clusterctl status";
         size = few || s->n_members > MEMBERS_FIT ? "clusterctl shards" : size;
     }
     if (!l->urgent) {
         check(p, "alone", "no other node is joining or leaving", changing);
     }
-    check(p, "quorum", "each shard has a leader, and keeps a majority that works", weak);
+    check(p, "quorum", "no shard loses a majority that works", weak);
     check(p, "size", "no shard falls below 3 voters or grows beyond 12 members", size);
     warn_of_site(l);
 }
@@ -152,10 +173,10 @@ static void progress(const struct layout_change *l, struct sentence *t)
 {
     for (size_t i = 0; i < l->before->n_shards && t->used == 0; i++) {
         const struct view_shard *s = cluster_view_shard(l->view, l->before->shards[i]->shard);
-        if (s == NULL || s->leader < 0) {
-            sentence_add(t, "%s elects a leader", l->before->shards[i]->name);
-        } else {
+        if (s != NULL && s->leader >= 0) {
             open_work(l, s, t);
+        } else if (!l->leaderless[l->before->shards[i]->shard]) {
+            sentence_add(t, "%s elects a leader", l->before->shards[i]->name);
         }
     }
     for (size_t i = 0; i < l->view->said->n_nodes && t->used == 0; i++) {

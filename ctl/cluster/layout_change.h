@@ -16,6 +16,7 @@ struct layout_change {
     enum status (*edit)(struct layout_change *l);
     struct layout_draft *next;
     struct random random;
+    bool leaderless[SHARDS_MAX]; /* when the command began; it does not wait for these */
     /* Set by edit(). */
     char effect[400], undo[240];
     const char *advice;      /* said when it is done; may be NULL */

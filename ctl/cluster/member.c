@@ -98,7 +98,7 @@ static enum status replace_in_place(struct layout_change *l, Mq__LayoutNode *n)
 {
     const struct options *o = &l->c->arguments.options;
     const Mq__NodeView *said = heard(l, n->node);
-    bool emptied = said != NULL && said->state == NODE_EMPTIED;
+    bool emptied = said != NULL && said->state >= NODE_EMPTIED;
     if (n->maintenance == MAINTENANCE_LEAVES) {
         return ctl_refuse(l->c, STATUS_CONFLICT, "%s is leaving. See clusterctl member abort",
                           n->name);

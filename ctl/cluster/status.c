@@ -84,6 +84,9 @@ enum status status_fetch(struct ctl *c, int explain)
     struct error e = {0};
     cluster_view_free(c->view);
     c->view = ask_round(c, explain, &c->answer, &e);
+    if (c->view == NULL && !c->arguments.options.local && caller_pass_witnesses(c->caller)) {
+        c->view = ask_round(c, explain, &c->answer, &e);
+    }
     return c->view != NULL
                ? OK
                : ctl_refuse(c, e.status != OK ? e.status : STATUS_UNREACHABLE, "%s", e.text);
@@ -410,6 +413,7 @@ enum status status_once(struct ctl *c, enum exit_code *out_cluster)
     s->verdict = true;
     show_verdict(v, s);
     rpo_show(v, s);
+    rpo_show_third(v, s);
     show_sites(v, s);
     screen_set(s, "cluster_severity", json_text(severity_name(cluster)));
     s->code = status_exit_code(v, s->severity);

@@ -1,6 +1,6 @@
-/* The commands about two mail stores. clusterctl copy check compares what their feeds say of their
- * Dovecots (ctl/model/copy_check.h). copy pair and copy off change the setting copy.to, which the
- * feeds get with the answer to their status. */
+/* The commands about two or three mail stores. clusterctl copy check compares what their feeds say
+ * of their Dovecots (ctl/model/copy_check.h). copy pair and copy off change the setting copy.to,
+ * which the feeds get with the answer to their status. */
 #include "ctl/model/copy_check.h"
 
 #include <inttypes.h>
@@ -13,17 +13,20 @@
 #include "ctl/mail/home.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/store.h"
+#include "proto/mail_sums.h"
 #include "proto/record_age.h"
 
 #define SETTING_KEY "copy.to"
 
-struct pair {
-    char names[2][NAME_SIZE];
-    const char *addresses[2];       /* that the operator has named, or NULL */
-    const Mq__FeedStatus *feeds[2]; /* also silent ones; NULL: none is known */
-    struct store_sum sums[2];
-    struct copy_store of[2];
-    unsigned at;                        /* whose users are being read */
+#define STORES (COPIES + 1)
+
+struct pair { /* and perhaps a third store */
+    unsigned n;
+    char names[STORES][NAME_SIZE];
+    const char *addresses[STORES];       /* that the operator has named, or NULL */
+    const Mq__FeedStatus *feeds[STORES]; /* also silent ones; NULL: none is known */
+    struct store_sum sums[STORES];
+    struct copy_store of[STORES];
     char setting[2 * SETTING_TEXT_MAX]; /* a text that is too long is refused, never cut */
     struct config_change change;
 };
@@ -61,15 +64,26 @@ static unsigned propose(struct pair *p, unsigned named, const struct cluster_vie
     return n;
 }
 
-/* The two stores that the operator means. false: there is no choice, or more than one. */
+/* The stores that the operator means. false: there is no choice, or more than one. */
 static bool choose(struct pair *p, const struct arguments *a, const struct cluster_view *v)
 {
     unsigned named = 0;
     for (; named < a->args_n; named++) {
         name_store(p, named, v, a->args[named]);
     }
+    p->n = named == STORES ? STORES : 2;
+    if (named == STORES) {
+        return strcmp(p->names[0], p->names[1]) != 0 && strcmp(p->names[0], p->names[2]) != 0 &&
+               strcmp(p->names[1], p->names[2]) != 0;
+    }
     if (named == 1 && p->feeds[0] != NULL && p->feeds[0]->copy_to[0] != '\0') {
         name_store(p, named++, v, p->feeds[0]->copy_to);
+    }
+    for (size_t i = 0; named == 1 && p->feeds[0] == NULL && i < v->said->n_feeds; i++) {
+        const Mq__FeedStatus *f = v->said->feeds[i]->status; /* the nodes forget a silent feed */
+        if (mail_sums_third(f) != NULL && strcmp(mail_sums_third(f), p->names[0]) == 0) {
+            name_store(p, named++, v, f->store);
+        }
     }
     bool two = propose(p, named, v, false) == 2 || propose(p, named, v, true) == 2;
     if (two && named == 0 && strcmp(p->names[0], p->names[1]) > 0) {
@@ -81,44 +95,34 @@ static bool choose(struct pair *p, const struct arguments *a, const struct clust
     return two && strcmp(p->names[0], p->names[1]) != 0;
 }
 
-static enum status take_user(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
+static bool is_named(const struct pair *p, const char *store)
 {
-    struct pair *p = arg;
-    struct copy_store *home = &p->of[p->at], *copy = &p->of[1 - p->at];
-    (void)shard;
-    if (strcmp(h->store, p->names[p->at]) != 0) {
-        return OK; /* it is the user's next home only */
+    bool named = false;
+    for (unsigned i = 0; i < p->n; i++) {
+        named |= strcmp(p->names[i], store) == 0;
     }
-    home->homes++;
-    if (store_facts_lacks(&home->facts, &copy->facts, h->user)) {
-        home->unknown++;
-        snprintf(home->unknown_user, sizeof(home->unknown_user), "%s", h->user);
-    }
-    return OK;
+    return named;
 }
 
-static enum status read_record(struct ctl *c, struct pair *p)
+static enum status read_sums(struct ctl *c, struct pair *p)
 {
     struct store_sums sums;
     enum status s = store_sums_fetch(c, false, &sums);
-    bool known = p->of[0].feed != NULL && p->of[1].feed != NULL;
-    for (unsigned i = 0; s == OK && i < 2; i++) {
+    for (unsigned i = 0; s == OK && i < p->n; i++) {
         p->sums[i] = store_sums_of(&sums, p->names[i]);
-        p->of[i].sole_bytes = p->sums[i].sole_bytes;
     }
     store_sums_free(&sums);
-    for (p->at = 0; s == OK && known && p->at < 2; p->at++) {
-        s = homes_each(c, p->names[p->at], take_user, p);
-    }
     return s;
 }
 
-/* A store of the pair that copies to a third one; NULL: there is none. */
+/* A named store whose copies all go to other stores; NULL: there is none. */
 static const Mq__FeedStatus *bound_elsewhere(const struct pair *p)
 {
-    for (unsigned i = 0; i < 2; i++) {
+    for (unsigned i = 0; i < p->n; i++) {
         const Mq__FeedStatus *f = p->feeds[i];
-        if (f != NULL && f->copy_to[0] != '\0' && strcmp(f->copy_to, p->names[1 - i]) != 0) {
+        const char *third = f != NULL ? mail_sums_third(f) : NULL;
+        if (f != NULL && f->copy_to[0] != '\0' && !is_named(p, f->copy_to) &&
+            (third == NULL || !is_named(p, third))) {
             return f;
         }
     }
@@ -134,7 +138,8 @@ static enum status pair_read(struct ctl *c, struct pair *p, bool changes)
     if (!choose(p, &c->arguments, c->view)) {
         return ctl_refuse(
             c, STATUS_INVALID,
-            "name two mail stores. clusterctl feed list shows those whose feeds have started");
+            "name two mail stores, and perhaps a third one. clusterctl feed list shows those whose "
+            "feeds have started");
     }
     const Mq__FeedStatus *bound = changes ? bound_elsewhere(p) : NULL;
     if (bound != NULL) {
@@ -144,10 +149,68 @@ static enum status pair_read(struct ctl *c, struct pair *p, bool changes)
             "store %s has another partner. To end that: clusterctl copy off %s --plan", store,
             store);
     }
-    return read_record(c, p);
+    return read_sums(c, p);
 }
 
 /* ---- check ---- */
+
+struct one_way {
+    const char *store; /* of the home */
+    struct copy_store *home;
+    const struct copy_store *copy;
+};
+
+static enum status take_user(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
+{
+    const struct one_way *w = arg;
+    (void)shard;
+    if (strcmp(h->store, w->store) != 0) {
+        return OK; /* it is the user's next home only */
+    }
+    w->home->homes++;
+    if (store_facts_lacks(&w->home->facts, &w->copy->facts, h->user)) {
+        w->home->unknown++;
+        snprintf(w->home->unknown_user, sizeof(w->home->unknown_user), "%s", h->user);
+    }
+    return OK;
+}
+
+/* An empty store also needs room for the mail that has a copy at the other one already. */
+static uint64_t bytes_to_send(const struct pair *p, unsigned from, unsigned to)
+{
+    const struct store_sum *x = &p->sums[from], *y = &p->sums[to];
+    bool more = p->n == STORES && x->bytes > y->bytes + x->sole_bytes;
+    return more ? x->bytes - y->bytes : x->sole_bytes;
+}
+
+/* Compares each two of the stores. */
+static enum status check_all(struct ctl *c, const struct pair *p, struct screen *s,
+                             size_t *out_refusals)
+{
+    static const unsigned pairs[STORES][2] = {{0, 1}, {0, 2}, {1, 2}};
+    enum status status = OK;
+    for (unsigned k = 0; status == OK && k < (p->n == STORES ? STORES : 1); k++) {
+        const unsigned *at = pairs[k];
+        struct copy_store of[2] = {p->of[at[0]], p->of[at[1]]};
+        for (unsigned i = 0; status == OK && of[0].feed != NULL && of[1].feed != NULL && i < 2;
+             i++) {
+            struct one_way w = {p->names[at[i]], &of[i], &of[1 - i]};
+            of[i].sole_bytes = bytes_to_send(p, at[i], at[1 - i]);
+            status = homes_each(c, w.store, take_user, &w);
+        }
+        *out_refusals += status == OK ? copy_check_pair(&of[0], &of[1], s) : 0;
+    }
+    return status;
+}
+
+static void list_names(const struct pair *p, char *text, size_t size)
+{
+    struct sentence s;
+    sentence_init(&s, text, size);
+    for (unsigned i = 0; i < p->n; i++) {
+        sentence_add(&s, "%s%s", i == 0 ? "" : i + 1 < p->n ? ", " : " and ", p->of[i].name);
+    }
+}
 
 enum status run_copy_check(struct ctl *c)
 {
@@ -156,16 +219,19 @@ enum status run_copy_check(struct ctl *c)
         return c->error.status;
     }
     struct screen *s = ctl_screen(c, "copy_check");
-    (void)copy_check_pair(&p.of[0], &p.of[1], s);
+    char names[3 * NAME_SIZE];
+    size_t refusals = 0;
+    if (check_all(c, &p, s, &refusals) != OK) {
+        return c->error.status;
+    }
+    list_names(&p, names, sizeof(names));
     size_t n = json_array_size(s->messages);
     s->verdict = true;
     s->severity = n > 0 ? SEVERITY_YELLOW : SEVERITY_OK;
     if (n > 0) {
-        screen_summary(s, "stores %s and %s differ: %s", p.of[0].name, p.of[1].name,
-                       COUNT(n, "finding", "findings"));
+        screen_summary(s, "stores %s differ: %s", names, COUNT(n, "finding", "findings"));
     } else {
-        screen_summary(s, "stores %s and %s can have copies of each other's mail", p.of[0].name,
-                       p.of[1].name);
+        screen_summary(s, "stores %s can have copies of each other's mail", names);
     }
     screen_note(s,
                 "never copied: passwords, the user database, the configuration of Dovecot and "
@@ -176,26 +242,68 @@ enum status run_copy_check(struct ctl *c)
 
 /* ---- pair and off ---- */
 
-/* Gives each store of the pair its item `to`. The items of other stores stay. */
-static enum status plan_setting(struct plan *plan, struct pair *p, const char *const to[2])
+/* A store that the command does not name no longer copies to those that it names. */
+static void keep_item(struct plan *plan, const struct pair *p, char *item, struct sentence *items)
+{
+    struct copy_target to[COPIES];
+    const char *store = strsep(&item, "=");
+    unsigned kept = 0;
+    if (item == NULL || is_named(p, store)) {
+        return;
+    }
+    (void)copy_targets_parse(item, to);
+    sentence_add(items, " %s=", store);
+    for (const struct copy_target *t = to; t < to + COPIES && t->store[0] != '\0'; t++) {
+        if (is_named(p, t->store)) {
+            screen_line(plan->s, "ALSO: %s and %s no longer copy to each other", store, t->store);
+        } else {
+            sentence_add(items, "%s%s@%s", kept++ > 0 ? "+" : "", t->store, t->address);
+        }
+    }
+    sentence_add(items, "%s", kept == 0 ? COPY_OFF : "");
+}
+
+static void plan_undo(struct plan *plan, const struct pair *p, bool off)
+{
+    const Mq__FeedStatus *f = p->feeds[p->n == 1]; /* of a store of the pair */
+    const char *third = f != NULL ? mail_sums_third(f) : NULL;
+    if (third != NULL) {
+        text_format(plan->undo, sizeof(plan->undo), "clusterctl copy pair %s %s %s --plan",
+                    text_word(f->store, "STORE"), text_word(f->copy_to, "STORE"),
+                    text_word(third, "STORE"));
+    } else if (p->n == STORES && f != NULL && f->copy_to[0] != '\0') {
+        text_format(plan->undo, sizeof(plan->undo), "clusterctl copy off %s --plan",
+                    text_word(p->names[2], "STORE"));
+    } else {
+        text_format(plan->undo, sizeof(plan->undo), "clusterctl copy %s %s %s --plan",
+                    off ? "pair" : "off", text_word(p->names[0], "STORE"),
+                    text_word(p->names[1], "STORE"));
+    }
+}
+
+/* Gives each named store its item. at: STORE@host:port of each; NULL: they copy nothing. */
+static enum status plan_setting(struct plan *plan, struct pair *p, char (*at)[3 * NAME_SIZE])
 {
     struct error e = {0};
     const struct cluster_setting *row = cluster_setting_find(SETTING_KEY, &e);
     struct cluster_settings now = {0};
     struct sentence items;
-    bool off = strcmp(to[0], COPY_OFF) == 0;
+    char names[3 * NAME_SIZE];
     p->change = (struct config_change){.key = SETTING_KEY, .value = p->setting};
     if (config_read(plan->c, &p->change) != OK) {
         return plan->c->error.status;
     }
     (void)cluster_setting_check(row, p->change.before, &now, &e); /* the nodes have checked it */
     sentence_init(&items, p->setting, sizeof(p->setting));
-    sentence_add(&items, "%s=%s %s=%s", p->names[0], to[0], p->names[1], to[1]);
-    for (unsigned i = 0; i < now.copy_to.n; i++) {
-        char *its = now.copy_to.items[i], *store = strsep(&its, "=");
-        if (its != NULL && strcmp(store, p->names[0]) != 0 && strcmp(store, p->names[1]) != 0) {
-            sentence_add(&items, " %s=%s", store, its);
+    for (unsigned i = 0; i < p->n; i++) {
+        sentence_add(&items, "%s%s=%s", i > 0 ? " " : "", p->names[i],
+                     at == NULL ? COPY_OFF : at[i == 0]);
+        if (at != NULL && p->n == STORES) {
+            sentence_add(&items, "+%s", at[i == 2 ? 1 : 2]);
         }
+    }
+    for (unsigned i = 0; i < now.copy_to.n; i++) {
+        keep_item(plan, p, now.copy_to.items[i], &items);
     }
     if (cluster_setting_check(row, p->setting, NULL, &e) != OK) {
         return ctl_usage(plan->c, "%s", e.text);
@@ -203,11 +311,13 @@ static enum status plan_setting(struct plan *plan, struct pair *p, const char *c
     config_plan(plan, &p->change);
     plan->name = p->names[0]; /* without its address */
     screen_set(plan->s, "setting", json_text(p->setting));
-    screen_summary(plan->s, "stores %s and %s %scopy their mail to each other", p->of[0].name,
-                   p->of[1].name, off ? "no longer " : "");
-    text_format(plan->undo, sizeof(plan->undo), "clusterctl copy %s %s %s --plan",
-                off ? "pair" : "off", text_word(p->names[0], "STORE"),
-                text_word(p->names[1], "STORE"));
+    list_names(p, names, sizeof(names));
+    screen_summary(plan->s,
+                   p->n == 1    ? "store %s no longer copies mail, and gets none"
+                   : at == NULL ? "stores %s no longer copy their mail to each other"
+                                : "stores %s copy their mail to each other",
+                   names);
+    plan_undo(plan, p, at == NULL);
     return OK;
 }
 
@@ -221,12 +331,25 @@ static enum status apply(struct plan *plan, void *arg)
     return config_write(plan->c, &p->change);
 }
 
+/* Where the mail of store i goes. */
+static void show_way(struct plan *plan, const struct pair *p, unsigned i, const char *to)
+{
+    char size[SPAN_TEXT_SIZE];
+    const struct store_sum *x = &p->sums[i];
+    bool old =
+        record_age_of(plan->c->view->said, p->names[i], x->complete_ms).state != RECORD_FRESH;
+    screen_line(plan->s, "  %s sends %s message%s (%s) to %s", p->of[i].name,
+                COUNT_IF_KNOWN(x->sole_messages, old), x->sole_messages == 1 ? "" : "s",
+                old && x->sole_messages == 0 ? "?" : size_format(x->sole_bytes, size), to);
+}
+
 static enum status pair_make(struct plan *plan, void *arg)
 {
     struct ctl *c = plan->c;
     struct pair *p = arg;
-    char to[2][3 * NAME_SIZE], size[SPAN_TEXT_SIZE];
-    for (unsigned i = 0; i < 2; i++) {
+    char at[STORES][3 * NAME_SIZE];
+    size_t refusals = 0;
+    for (unsigned i = 0; i < p->n; i++) {
         const Mq__FeedStatus *f = p->of[i].feed;
         if (f == NULL) {
             return ctl_refuse(c, STATUS_NOT_FOUND,
@@ -235,40 +358,48 @@ static enum status pair_make(struct plan *plan, void *arg)
                               p->of[i].name);
         }
         if (p->addresses[i] != NULL) {
-            text_format(to[1 - i], sizeof(*to), "%s@%s", f->store, p->addresses[i]);
+            text_format(at[i], sizeof(*at), "%s@%s", f->store, p->addresses[i]);
         } else {
-            text_format(to[1 - i], sizeof(*to), "%s@%s:%u", f->store, f->host, f->copy_port);
+            text_format(at[i], sizeof(*at), "%s@%s:%u", f->store, f->host, f->copy_port);
         }
     }
-    if (strcmp(p->feeds[0]->site, p->feeds[1]->site) == 0) {
-        return ctl_refuse(c, STATUS_INVALID,
-                          "both stores are at one site, so one fire would take the mail and its "
-                          "copy. Name a store of another site");
+    for (unsigned i = 0; i < p->n; i++) {
+        if (strcmp(p->feeds[i]->site, p->feeds[(i + 1) % p->n]->site) == 0) {
+            return ctl_refuse(c, STATUS_INVALID,
+                              "%s stores are at one site, so one fire would take the mail and its "
+                              "copy. Name a store of another site",
+                              p->n == 2 ? "both" : "two");
+        }
     }
-    for (unsigned i = 0; i < 2; i++) {
-        const struct store_sum *x = &p->sums[i];
-        bool old =
-            record_age_of(plan->c->view->said, p->names[i], x->complete_ms).state != RECORD_FRESH;
-        screen_line(plan->s, "  %s sends %s message%s (%s) to %s", p->of[i].name,
-                    COUNT_IF_KNOWN(x->sole_messages, old), x->sole_messages == 1 ? "" : "s",
-                    old && x->sole_messages == 0 ? "?" : size_format(x->sole_bytes, size), to[i]);
+    show_way(plan, p, 0, at[1]);
+    show_way(plan, p, 1, at[0]);
+    if (p->n == STORES) {
+        screen_line(plan->s, "  both also send all their mail to %s", at[2]);
     }
-    bool safe = copy_check_pair(&p->of[0], &p->of[1], plan->s) == 0;
-    plan_check(plan, "copy_check", safe, "no finding of copy check forbids the pair");
-    return plan_setting(plan, p, (const char *[]){to[0], to[1]});
+    if (check_all(c, p, plan->s, &refusals) != OK) {
+        return c->error.status;
+    }
+    plan_check(plan, "copy_check", refusals == 0, "no finding of copy check forbids the pair");
+    return plan_setting(plan, p, at);
 }
 
 static enum status off_make(struct plan *plan, void *arg)
 {
     struct pair *p = arg;
-    for (unsigned i = 0; i < 2; i++) {
+    const char *third = p->feeds[1] != NULL ? mail_sums_third(p->feeds[1]) : NULL;
+    if (plan->c->arguments.args_n == 1 && third != NULL && strcmp(third, p->names[0]) == 0) {
+        p->n = 1; /* the other two go on */
+    }
+    for (unsigned i = 0; i < p->n; i++) {
         screen_line(plan->s, "  %s keeps all its %" PRIu64 " messages; %s at no other site",
                     p->of[i].name, p->sums[i].messages,
                     COUNT(p->sums[i].sole_messages, "of them is", "of them are"));
     }
-    screen_line(plan->s,
-                "  The copies stay as they are, and get old. New mail exists only at its home");
-    return plan_setting(plan, p, (const char *[]){COPY_OFF, COPY_OFF});
+    screen_line(
+        plan->s,
+        p->n == 1 ? "  Its copies stay as they are, and get old"
+                  : "  The copies stay as they are, and get old. New mail exists only at its home");
+    return plan_setting(plan, p, NULL);
 }
 
 enum status run_copy_pair(struct ctl *c)

@@ -8,6 +8,7 @@
 #include "ctl/mail/home.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/store.h"
+#include "ctl/model/rpo.h"
 #include "proto/mail_sums.h"
 #include "proto/record_age.h"
 #include "proto/words.h"
@@ -63,7 +64,9 @@ static void show_store(const Mq__StatusView *v, const struct store_sums *sums,
                             json_count(rate.bytes_per_s), "eta_seconds",
                             json_seconds(rate.eta_known, rate.eta_ms), "read_back_seconds",
                             json_seconds(f->scrubbed_ms != 0, record_ms_since(v, f->scrubbed_ms))));
-    screen_cell(s, "COPIES TO", "%s", f->copy_to[0] != '\0' ? f->copy_to : "off");
+    const char *third = mail_sums_third(f);
+    screen_cell(s, "COPIES TO", "%s%s%s", f->copy_to[0] != '\0' ? f->copy_to : "off",
+                third != NULL ? "+" : "", third != NULL ? third : "");
     screen_cell(s, "DONE", old && !waits ? "?" : "%" PRIu64 "%%", done_percent(&all));
     screen_cell(s, "MESSAGES LEFT", "%s", COUNT_IF_KNOWN(all.waiting_messages, old));
     screen_cell(s, "RATE", "%s/s", size_format(rate.bytes_per_s, text));
@@ -108,6 +111,7 @@ static void show(const struct cluster_view *v, const struct store_sums *sums, st
             show_store(v->said, sums, f->status, s);
         }
     }
+    rpo_show_third(v, s);
     if (repairs > REPAIRS_SHOWN) {
         screen_note(s, "and for %s", COUNT(repairs - REPAIRS_SHOWN, "more user", "more users"));
     }

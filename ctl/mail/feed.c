@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/suggestion.h"
 #include "ctl/cluster/status.h"
+#include "proto/mail_sums.h"
 #include "proto/words.h"
 
 static json_t *problem_json(const Mq__FeedProblem *t)
@@ -136,7 +137,9 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
     if (f->copy_to[0] == '\0') {
         screen_line(s, "  its mail is not copied");
     } else {
-        screen_line(s, "  copies its mail to store %s", f->copy_to);
+        const char *third = mail_sums_third(f);
+        screen_line(s, "  copies its mail to store %s%s%s", f->copy_to,
+                    third != NULL ? ", and also to " : "", third != NULL ? third : "");
     }
     for (size_t i = 0; i < f->n_problems; i++) {
         const Mq__FeedProblem *t = f->problems[i];

@@ -13,6 +13,23 @@
 #include "proto/words.h"
 
 /* *out_u borrows the name from `from`. */
+/* Of three stores, both copies may have a message that the home lacks. */
+static void count_shared_stranded(struct subject *u)
+{
+    struct holding home = home_holding(u, u->home);
+    uint64_t known = home.messages;
+    for (unsigned i = 0; i < u->stores; i++) {
+        known += strcmp(u->of[i].store, u->home) != 0 ? u->of[i].stranded - u->of[i].diverged : 0;
+    }
+    if (u->stores - (home.mailboxes > 0) < 2 || u->messages <= known) {
+        return;
+    }
+    for (struct holding *x = u->of; x < u->of + u->stores; x++) {
+        uint64_t shared = u->messages - known < x->messages ? u->messages - known : x->messages;
+        x->stranded += strcmp(x->store, u->home) != 0 ? shared : 0;
+    }
+}
+
 static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
 {
     static const Mq__Home none = MQ__HOME__INIT;
@@ -21,6 +38,7 @@ static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
     u->user = from->user;
     snprintf(u->home, sizeof(u->home), "%s", h->store);
     snprintf(u->next, sizeof(u->next), "%s", h->next);
+    snprintf(u->repair_store, sizeof(u->repair_store), "%s", h->repair_store);
     u->generation = h->generation;
     u->since_ms = h->since_ms;
     u->repair = h->repair;
@@ -35,11 +53,13 @@ static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
         u->of[u->stores] = (struct holding){.mailboxes = x->mailboxes,
                                             .messages = x->messages - x->damaged,
                                             .diverged = x->diverged,
+                                            .damaged = x->damaged,
                                             .stranded = x->sole_messages + x->diverged,
                                             .missing_ms = x->missing_ms};
         snprintf(u->of[u->stores].store, NAME_SIZE, "%s", x->store);
         u->damaged += x->damaged;
     }
+    count_shared_stranded(u);
 }
 
 enum status home_look(struct ctl *c, const char *user, struct subject *out_u)
@@ -175,7 +195,8 @@ enum status run_home_show(struct ctl *c)
                          "any mail",
                    u.user, u.home);
     if (u.repair != 0) {
-        screen_line(s, "a %s is under way for this user", words_repair(u.repair));
+        screen_line(s, "a %s is under way for this user%s%s", words_repair(u.repair),
+                    u.repair_store[0] != '\0' ? ", with the store " : "", u.repair_store);
         screen_note(s, "to stop it: clusterctl home set %s --to %s --plan",
                     text_word(u.user, "USER"), text_word(u.home, "STORE"));
     }

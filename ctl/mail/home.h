@@ -13,13 +13,15 @@ struct store_ages;
 struct holding {
     char store[NAME_SIZE];
     uint64_t mailboxes, messages, diverged; /* messages: without the damaged ones */
-    uint64_t stranded;                      /* no other site has them */
+    uint64_t damaged;
+    uint64_t stranded;   /* the home lacks them */
     uint64_t missing_ms; /* since when it lacks messages; 0: it lacks none in its mailboxes */
 };
 
 struct subject {
     const char *user;
     char home[NAME_SIZE], next[NAME_SIZE]; /* empty: none */
+    char repair_store[NAME_SIZE];          /* empty: the partner */
     uint64_t generation, since_ms, repair_ms;
     uint32_t repair; /* enum repair */
     bool undeletes;  /* that is what the repair is for */

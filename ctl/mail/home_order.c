@@ -19,12 +19,14 @@
 #include "ctl/mail/home.h"
 #include "ctl/mail/store_age.h"
 #include "proto/home_move.h"
+#include "proto/mail_sums.h"
 #include "proto/words.h"
 
 #define USERS_SHOWN 20u /* of more, `home set` shows those who would leave mail behind */
 
 struct order { /* for one user */
     char user[NAME_SIZE], store[NAME_SIZE];
+    char copy[NAME_SIZE]; /* HomeSet.repair_store */
     uint64_t generation;
     bool disputes; /* --good decides about some messages */
 };
@@ -55,11 +57,12 @@ struct move {
     bool old;       /* some count is not known now */
 };
 
-static enum status add_order(struct move *m, const char *store)
+static enum status add_order(struct move *m, const char *store, const char *copy)
 {
     struct order o = {.generation = m->user->generation, .disputes = m->disputed > 0};
     snprintf(o.user, sizeof(o.user), "%s", m->user->user);
     snprintf(o.store, sizeof(o.store), "%s", store);
+    snprintf(o.copy, sizeof(o.copy), "%s", copy);
     return buffer_append(&m->orders, &o, sizeof(o)) == OK
                ? OK
                : ctl_refuse(m->c, STATUS_NO_MEMORY, "out of memory");
@@ -168,7 +171,7 @@ static enum status plan_user(struct move *m, const Mq__LayoutShard *shard)
                   "messages_diverged", json_count(x->diverged));
     json_array_append_new(m->rows, row);
     if (shard == NULL) {
-        return add_order(m, m->to);
+        return add_order(m, m->to, "");
     }
     bool changes =
         u->repair != REPAIR_NONE || strcmp(u->next[0] != '\0' ? u->next : u->home, m->to) != 0;
@@ -181,17 +184,63 @@ static enum status plan_user(struct move *m, const Mq__LayoutShard *shard)
     return OK;
 }
 
-/* Of several copies, the fullest. */
+/* The record does not follow such a loss. Only the feed of the home knows of it. */
+static bool may_be_emptied(const struct move *m)
+{
+    const Mq__FeedView *view = store_age(&m->ages, m->user->home).feed;
+    const Mq__FeedStatus *feed = view != NULL ? view->status : NULL;
+    bool named = false;
+    for (size_t i = 0; feed != NULL && i < feed->n_problems; i++) {
+        named |= feed->problems[i]->kind == PROBLEM_INBOX_REPLACED &&
+                 strcmp(feed->problems[i]->object, m->user->user) == 0;
+    }
+    return m->repair == REPAIR_RESTORE &&
+           (named || (feed != NULL && feed->more_problems && feed->inboxes_replaced > 0));
+}
+
+/* NULL: the home of the user at hand copies to no third store. */
+static const Mq__FeedStatus *feed_with_third(const struct move *m)
+{
+    const Mq__FeedView *view = store_age(&m->ages, m->user->home).feed;
+    return view != NULL && mail_sums_third(view->status) != NULL ? view->status : NULL;
+}
+
+/* A repair is for one copy. That is the partner, unless the third store can do more now. A third
+ * store that only lags needs no repair. */
+static struct holding partner_or_third(const struct move *m, const Mq__FeedStatus *feed)
+{
+    const struct subject *u = m->user;
+    struct holding partner = home_holding(u, feed->copy_to),
+                   third = home_holding(u, mail_sums_third(feed));
+    bool lacks = third.messages < partner.messages &&
+                 (third.damaged > 0 || record_feed_problem(feed, PROBLEM_COPY) != NULL);
+    bool better = may_be_emptied(m) ? third.messages > partner.messages
+                                    : third.stranded > partner.stranded ||
+                                          (lacks && partner.stranded == 0 &&
+                                           partner.messages >= home_holding(u, u->home).messages);
+    return third.mailboxes > 0 && store_age_answers(&m->ages, third.store) &&
+                   (better || !store_age_answers(&m->ages, feed->copy_to))
+               ? third
+               : partner;
+}
+
+/* Of several former copies, the fullest. */
 static struct holding copy_of(const struct move *m)
 {
     const struct subject *u = m->user;
     struct holding best = {0};
+    if (m->store != NULL && strcmp(m->store, u->home) != 0) {
+        return home_holding(u, m->store);
+    }
+    if (feed_with_third(m) != NULL) {
+        return partner_or_third(m, feed_with_third(m));
+    }
     for (unsigned k = 0; k < u->stores; k++) {
         if (strcmp(u->of[k].store, u->home) != 0 && u->of[k].messages >= best.messages) {
             best = u->of[k];
         }
     }
-    return m->store != NULL && strcmp(m->store, u->home) != 0 ? home_holding(u, m->store) : best;
+    return best;
 }
 
 /* Why a user cannot be repaired; NULL: there is no such reason. */
@@ -208,6 +257,11 @@ static const char *obstacle(const struct move *m, const struct holding *copy, ui
     if (u->undeletes) {
         return "an undelete is under way. Wait until clusterctl copy status no longer shows it";
     }
+    if (u->repair_store[0] != '\0' && strcmp(u->repair_store, copy->store) != 0 &&
+        store_age_answers(&m->ages, u->repair_store)) {
+        return "a repair with another store is under way. Repeat this when clusterctl copy status "
+               "no longer shows it";
+    }
     if (disputed > 0 && (good == NULL || home_holding(u, good).mailboxes == 0)) {
         return "the stores have different texts of a message. Name the right one: --good STORE";
     }
@@ -215,20 +269,6 @@ static const char *obstacle(const struct move *m, const struct holding *copy, ui
         return "the copy may have mail that the home has lost. Use clusterctl repair";
     }
     return NULL;
-}
-
-/* The record does not follow such a loss. Only the feed of the home knows of it. */
-static bool may_be_emptied(const struct move *m)
-{
-    const Mq__FeedView *view = store_age(&m->ages, m->user->home).feed;
-    const Mq__FeedStatus *feed = view != NULL ? view->status : NULL;
-    bool named = false;
-    for (size_t i = 0; feed != NULL && i < feed->n_problems; i++) {
-        named |= feed->problems[i]->kind == PROBLEM_INBOX_REPLACED &&
-                 strcmp(feed->problems[i]->object, m->user->user) == 0;
-    }
-    return m->repair == REPAIR_RESTORE &&
-           (named || (feed != NULL && feed->more_problems && feed->inboxes_replaced > 0));
 }
 
 static enum status plan_repair(struct move *m)
@@ -271,7 +311,7 @@ static enum status plan_repair(struct move *m)
         m->rows,
         json_pack("{s:o, s:o, s:o, s:o}", "user", json_text(u->user), "home", json_text(u->home),
                   "messages", json_count(messages), "messages_missing", json_count(lacks)));
-    return add_order(m, u->home);
+    return add_order(m, u->home, feed_with_third(m) != NULL ? copy.store : "");
 }
 
 /* shard: NULL for a named user. A store is seeded as a copy, and repaired as home and copy. */
@@ -507,6 +547,7 @@ static enum status submit_orders(struct move *m)
     for (size_t i = 0; b.status == OK && i < n; i++) {
         body.user = orders[i].user;
         body.store = orders[i].store;
+        body.repair_store = orders[i].copy;
         body.generation = orders[i].generation;
         (void)burst_add(&b, body.user, BURST_BY_USER, &command.base);
     }
@@ -526,9 +567,9 @@ static enum status apply(struct plan *p, void *arg)
     } else if (m->stay == m->users_n) {
         screen_summary(p->s, "%s stays the home of %u users", m->to, m->users_n);
     } else {
-        screen_summary(
-            p->s, "%s is the next home of %u users. It becomes their home when its feed is ready",
-            m->to, m->users_n);
+        screen_summary(p->s,
+                       "%s is the next home of %s. It becomes their home when its feed is ready",
+                       m->to, COUNT(m->users_n, "user", "users"));
         screen_note(p->s, "to see whether it is: clusterctl home list --store %s",
                     text_word(m->to, "STORE"));
     }

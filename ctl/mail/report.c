@@ -141,7 +141,8 @@ static enum status read_shard(struct ctl *c, const Mq__LayoutShard *shard, void 
     Mq__Query query = QUERY_OF(LOSS, loss, &body);
     struct pages p = {.c = c, .shard = shard->shard, .query = &query};
     r->shard = shard;
-    body.site = (char *)(uintptr_t)r->site;
+    body.site = (char *)(uintptr_t)r->sites[0];
+    body.other_site = (char *)(uintptr_t)r->sites[1];
     while (pages_next(&p)) {
         for (size_t i = 0; i < p.page->n_loss_users; i++) {
             take_user(r, p.page->loss_users[i]);
@@ -158,7 +159,7 @@ static enum status read_shard(struct ctl *c, const Mq__LayoutShard *shard, void 
 
 static bool there(const struct report *r, const struct store_sum *x)
 {
-    return strcmp(x->site, r->site) == 0;
+    return report_is_lost(r, x->site);
 }
 
 static void window_line(struct report *r, const struct store_sum *x)
@@ -399,21 +400,22 @@ static void show_totals(struct report *r, const struct store_sums *sums)
 
 /* ---- the command ---- */
 
-static enum status check_site(struct report *r, const Mq__Layout *f, const struct store_sums *sums)
+static enum status check_site(struct report *r, const char *site, const Mq__Layout *f,
+                              const struct store_sums *sums)
 {
     struct suggestion near;
     bool known = false;
-    suggestion_init(&near, r->site);
+    suggestion_init(&near, site);
     for (size_t i = 0; i < f->n_nodes; i++) {
         suggestion_offer(&near, f->nodes[i]->site);
-        known = known || strcmp(f->nodes[i]->site, r->site) == 0;
+        known = known || strcmp(f->nodes[i]->site, site) == 0;
     }
     for (unsigned i = 0; i < sums->n; i++) {
         suggestion_offer(&near, sums->of[i].site);
-        known = known || (sums->of[i].site[0] != '\0' && there(r, &sums->of[i]));
+        known = known || (site[0] != '\0' && strcmp(sums->of[i].site, site) == 0);
     }
     return known ? OK
-                 : ctl_refuse(r->c, STATUS_NOT_FOUND, "there is no site %s%s", r->site,
+                 : ctl_refuse(r->c, STATUS_NOT_FOUND, "there is no site %s%s", site,
                               suggestion_text(&near, ""));
 }
 
@@ -422,7 +424,9 @@ static enum status gather(struct report *r, struct store_sums *sums)
     const Mq__Layout *f;
     enum status s = ctl_layout(r->c, &f);
     s = s == OK ? store_sums_fetch(r->c, false, sums) : s;
-    s = s == OK ? check_site(r, f, sums) : s;
+    for (unsigned i = 0; s == OK && i < r->c->arguments.args_n; i++) {
+        s = check_site(r, r->sites[i], f, sums);
+    }
     s = s == OK ? report_feeds(r) : s;
     return s == OK ? ctl_each_shard(r->c, read_shard, r) : s;
 }
@@ -433,7 +437,10 @@ enum status run_report_lost_site(struct ctl *c)
     struct screen *s = ctl_screen(c, "lost_site");
     struct store_sums sums = {0};
     bool people = o->output == OUTPUT_TABLE || o->output == OUTPUT_WIDE;
-    struct report r = {.c = c, .site = c->arguments.args[0], .s = s};
+    bool two = c->arguments.args_n > 1;
+    struct report r = {
+        .c = c, .sites = {c->arguments.args[0], two ? c->arguments.args[1] : ""}, .s = s};
+    text_format(r.site, sizeof(r.site), "%s%s%s", r.sites[0], two ? " and " : "", r.sites[1]);
     r.now_ms = clock_wall_ms(&clock_system);
     r.rows_max = o->limit != 0 ? o->limit : people ? ROWS_SHOWN_TABLE : ROWS_SHOWN_ALL;
     r.json_users = json_array();

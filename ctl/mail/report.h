@@ -2,12 +2,15 @@
 #ifndef MQ_CTL_MAIL_REPORT_H
 #define MQ_CTL_MAIL_REPORT_H
 
+#include <string.h>
+
 #include "ctl/client/ctl.h"
 #include "ctl/model/report_proof.h"
 
 struct report {
     struct ctl *c;
-    const char *site;
+    const char *sites[2]; /* that are lost; the second may be empty */
+    char site[200];       /* their names, for people */
     struct screen *s;
     const Mq__LayoutShard *shard; /* at hand */
     uint64_t now_ms, rows, rows_max;
@@ -22,6 +25,10 @@ struct report {
     struct proof_facts facts;
 };
 
+static inline bool report_is_lost(const struct report *r, const char *site)
+{
+    return site[0] != '\0' && (strcmp(site, r->sites[0]) == 0 || strcmp(site, r->sites[1]) == 0);
+}
 /* One more row: is it shown? */
 bool report_room(struct report *r);
 /* Asks which host stands at which site (the feeds' own words). Fails as ctl/client/ctl.h says. */

@@ -47,7 +47,7 @@ unsigned report_feeds_with_problems(const struct report *r)
     unsigned n = 0;
     for (size_t i = 0; v != NULL && i < v->n_feeds; i++) {
         const Mq__FeedStatus *s = v->feeds[i]->status;
-        n += s != NULL && strcmp(s->site, r->site) == 0 && proof_feed_leaves_out(s) ? 1 : 0;
+        n += s != NULL && report_is_lost(r, s->site) && proof_feed_leaves_out(s) ? 1 : 0;
     }
     return n;
 }
@@ -147,7 +147,7 @@ static enum status take_queue(void *arg, const Mq__Queue *q)
         take_unplaced(r, q);
         return OK;
     }
-    if (strcmp(site, r->site) != 0) {
+    if (!report_is_lost(r, site)) {
         return OK;
     }
     queue_window(r, q);

@@ -17,6 +17,11 @@ enum status store_ages_fetch(struct ctl *c, bool names, struct store_ages *out_a
 void store_ages_free(struct store_ages *a);
 /* It borrows from a. */
 struct record_age store_age(const struct store_ages *a, const char *store);
+/* Do the feed and the Dovecot of this store answer? */
+static inline bool store_age_answers(const struct store_ages *a, const char *store)
+{
+    return store_age(a, store).state <= RECORD_LATE;
+}
 /* Adds a line with the age of this store, and a row to "ages" in the data, once. */
 void store_age_show(const struct store_ages *a, const char *store, struct screen *s);
 

@@ -13,7 +13,8 @@
 #include "ctl/client/page.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
-#include "ctl/mail/store.h"
+#include "ctl/mail/store_age.h"
+#include "proto/mail_sums.h"
 #include "proto/states.h"
 #include "proto/undelete.h"
 
@@ -383,6 +384,16 @@ static enum status make(struct plan *p, void *arg)
     return status;
 }
 
+/* HomeSet.repair_store: the third store stands in for a partner that is away. */
+static char *source_for(const struct store_ages *ages, const char *home)
+{
+    const Mq__FeedView *f = store_age(ages, home).feed;
+    const char *third = f != NULL ? mail_sums_third(f->status) : NULL;
+    bool stands_in = third != NULL && !store_age_answers(ages, f->status->copy_to) &&
+                     store_age_answers(ages, third);
+    return (char *)(uintptr_t)(stands_in ? third : "");
+}
+
 static enum status apply(struct plan *p, void *arg)
 {
     struct job *j = arg;
@@ -392,6 +403,8 @@ static enum status apply(struct plan *p, void *arg)
     Mq__HomeSet body = MQ__HOME_SET__INIT;
     Mq__Command command = COMMAND_OF(HOME_SET, home_set, &body);
     struct burst b = {.c = j->c, .hint = BURST_HINT_ORDERED};
+    struct store_ages ages = {0};
+    b.status = store_ages_fetch(j->c, false, &ages);
     undelete_encode(&j->order, &order);
     body.repair = REPAIR_RESTORE;
     body.undelete = &order;
@@ -402,9 +415,11 @@ static enum status apply(struct plan *p, void *arg)
         }
         body.user = users[i].name;
         body.store = users[i].home;
+        body.repair_store = source_for(&ages, body.store);
         body.generation = users[i].generation;
         (void)burst_add(&b, body.user, users[i].shard, &command.base);
     }
+    store_ages_free(&ages);
     screen_summary(p->s, "STARTED  the feeds bring the deleted mail of %s back",
                    COUNT(n - j->left_out, "user", "users"));
     screen_note(p->s, "to see what is left: clusterctl copy status");

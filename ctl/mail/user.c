@@ -177,7 +177,7 @@ enum status run_user_show(struct ctl *c)
                    u->priority[0] != '\0' ? ", priority " : "", u->priority,
                    u->owner_applied
                        ? ""
-                       : ", but the shard does not know this user yet (assign the user again)");
+                       : ", but the shard does not know this user yet (the cluster repairs that)");
     screen_set(s, "user", json_text(u->name));
     screen_set(s, "shard", json_text(shard_name(c, u->shard)));
     screen_set(s, "priority", json_text(u->priority));

@@ -180,8 +180,8 @@ enum status run_user_rename(struct ctl *c)
     body.user = (char *)(uintptr_t)c->arguments.args[0];
     body.to = (char *)(uintptr_t)c->arguments.args[1];
     c->hint =
-        "if a mail host has already reported the new name: clusterctl user remove it, then "
-        "rename";
+        "choose another name. Only if a mail host has reported this same user by the new "
+        "name: clusterctl user remove that name, then rename";
     if (find_shard(c, body.user, &body.shard) != OK ||
         ctl_admin(c, SHARD_DIRECTORY, &admin, CALL_REPEAT, NULL) != OK) {
         return c->error.status;

@@ -26,8 +26,14 @@ static void say(struct check *c, enum weight weight, const char *object, const c
         size_t n = strlen(text);
         text_format(text + n, sizeof(text) - n, ". This forbids copy pair");
     }
-    screen_message(c->screen, "COPY_CHECK", SEVERITY_YELLOW, object, text, hint);
     c->refusals += weight == REFUSES;
+    for (size_t i = 0; i < json_array_size(c->screen->messages); i++) {
+        const json_t *said = json_object_get(json_array_get(c->screen->messages, i), "text");
+        if (json_is_string(said) && strcmp(json_string_value(said), text) == 0) {
+            return; /* of three stores, each is in two pairs */
+        }
+    }
+    screen_message(c->screen, "COPY_CHECK", SEVERITY_YELLOW, object, text, hint);
 }
 
 /* ---- from a home to its copy ---- */

@@ -91,3 +91,44 @@ void rpo_show(const struct cluster_view *v, struct screen *s)
     }
     screen_set(s, "rpo", json_pack("{s:n, s:o}", "accepted_mail_protected", "sites", sites));
 }
+
+/* Does a store that is a home copy to this one as its third? */
+static bool is_third(const Mq__StatusView *v, const struct mail_sums *r, const char *store)
+{
+    for (const struct mail_sum *x = r->stores; x < r->stores + r->stores_n; x++) {
+        const Mq__FeedView *f = x->homes > 0 ? record_feed(v, x->store) : NULL;
+        const char *third = f != NULL ? mail_sums_third(f->status) : NULL;
+        if (third != NULL && strcmp(third, store) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void rpo_show_third(const struct cluster_view *v, struct screen *s)
+{
+    struct mail_sums r;
+    json_t *rows = json_array();
+    mail_sums_read(v->said, &r);
+    bool old = counts_are_old(v->said, &r);
+    for (size_t i = 0; i < v->said->n_feeds; i++) {
+        char span[SPAN_TEXT_SIZE];
+        const Mq__FeedView *f = v->said->feeds[i];
+        const char *store = f->status->store;
+        if (record_feed(v->said, store) != f || !is_third(v->said, &r, store)) {
+            continue;
+        }
+        struct copy_lag lag = mail_sums_lag(v->said, store);
+        bool known = !(old || f->silent) || lag.messages > 0;
+        screen_line(s, "The third store %s lacks %s message%s%s%s", store,
+                    COUNT_IF_KNOWN(lag.messages, old || f->silent), lag.messages == 1 ? "" : "s",
+                    lag.users > 0 ? "; the oldest change has waited " : "",
+                    lag.users > 0 ? span_format(lag.ms, span) : "");
+        json_array_append_new(
+            rows, json_pack("{s:o, s:o, s:o, s:o}", "store", json_text(store), "messages_left",
+                            json_count_or_null(known, lag.messages), "users_waiting",
+                            json_count(lag.users), "behind_seconds",
+                            json_seconds(lag.users > 0, lag.ms)));
+    }
+    screen_set(s, "third_stores", rows);
+}

@@ -11,5 +11,7 @@
 void rpo_show_lag(const struct cluster_view *v, struct screen *s);
 /* Lines, and "rpo" in the data. */
 void rpo_show(const struct cluster_view *v, struct screen *s);
+/* How far each store of a third site is behind. */
+void rpo_show_third(const struct cluster_view *v, struct screen *s);
 
 #endif

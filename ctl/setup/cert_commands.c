@@ -1,6 +1,8 @@
-/* clusterctl cert ca init, cert issue, cert log-key: files by ctl/client/cert.c, in the places
- * where the rest looks for them. */
+/* clusterctl cert ca init, cert issue, cert renew, cert log-key: files by ctl/client/cert.c, in the
+ * places where the rest looks for them. */
 #include <errno.h>
+#include <fnmatch.h>
+#include <glob.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -42,7 +44,10 @@ static enum status role_fill(const struct options *o, struct tls_identity *i, st
         return error_set(e, STATUS_INVALID, "--site and --store are for mail hosts");
     }
     if (i->kind != TLS_OPERATOR) {
-        return o->role == NULL ? OK : error_set(e, STATUS_INVALID, "--role is for operators");
+        snprintf(i->role, sizeof(i->role), "%s", o->role != NULL ? TLS_WITNESS : "");
+        return o->role == NULL || strcmp(o->role, TLS_WITNESS) == 0
+                   ? OK
+                   : error_set(e, STATUS_INVALID, "the only --role of a node is witness");
     }
     const char *role = o->role != NULL ? o->role : "viewer";
     if (strcmp(role, "viewer") != 0 && strcmp(role, "operator") != 0 &&
@@ -103,12 +108,7 @@ static enum status request_fill(const struct ctl *c, struct cert_request *r, str
     const struct options *o = &c->arguments.options;
     const char *kind = c->arguments.args[0];
     const char *name = c->arguments.args[1];
-    static const enum tls_identity_kind kinds[] = {TLS_NODE, TLS_HOST, TLS_OPERATOR};
-    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        if (strcmp(tls_identity_kind_name(kinds[i]), kind) == 0) {
-            r->identity.kind = kinds[i];
-        }
-    }
+    r->identity.kind = tls_identity_kind_of(kind);
     if (r->identity.kind == TLS_NOBODY) {
         return error_set(e, STATUS_INVALID,
                          "a certificate is for a node, a host or an operator, not for \"%s\"",
@@ -159,4 +159,60 @@ enum status run_cert_issue(struct ctl *c)
     screen_set(s, "certificate", json_text(certificate));
     screen_set(s, "key", json_text(key));
     return OK;
+}
+
+static enum status renew(struct ctl *c, const char *certificate)
+{
+    const char *ca = c->arguments.options.ca != NULL ? c->arguments.options.ca : "ca";
+    static const char *const then[] = {[TLS_NODE] = "systemctl reload mailquorumd",
+                                       [TLS_HOST] = "systemctl reload mailfeed",
+                                       [TLS_OPERATOR] = ""};
+    struct tls_identity i;
+    char key[4096];
+    text_format(key, sizeof(key), "%.*skey", (int)(strlen(certificate) - strlen("crt")),
+                certificate);
+    enum status s = cert_renew(ca, certificate, key, &i, &c->error);
+    if (s == OK) {
+        screen_row(&c->screen,
+                   json_pack("{s:s, s:o, s:o, s:o, s:s}", "kind", tls_identity_kind_name(i.kind),
+                             "name", json_text(i.name), "certificate", json_text(certificate),
+                             "key", json_text(key), "then", then[i.kind]));
+    }
+    return s;
+}
+
+enum status run_cert_renew(struct ctl *c)
+{
+    static const struct column columns[] = {{"KIND", "kind", AS_IS},
+                                            {"NAME", "name", AS_IS},
+                                            {"FILE", "certificate", AS_IS},
+                                            {"THEN", "then", AS_IS},
+                                            {0}};
+    static const char *const patterns[] = {"", "/*.crt", "/*/*.crt"};
+    struct screen *s = ctl_screen(c, "cert_renew");
+    glob_t found = {0};
+    enum status status = OK;
+    screen_table(s, "certificates", columns);
+    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++) {
+        char pattern[4096];
+        text_format(pattern, sizeof(pattern), "%s%s", c->arguments.args[0], patterns[i]);
+        (void)glob(pattern, i > 0 ? GLOB_APPEND : 0, NULL, &found);
+    }
+    for (size_t i = 0; status == OK && i < found.gl_pathc; i++) {
+        const char *name = basename(found.gl_pathv[i]);
+        if (fnmatch("*.crt", name, 0) == 0 && strcmp(name, CERT_CA_FILE) != 0) {
+            status = renew(c, found.gl_pathv[i]);
+        }
+    }
+    globfree(&found);
+    if (status == OK && s->rows_n == 0) {
+        return ctl_refuse(c, STATUS_NOT_FOUND, "%s has no *.crt of a node, a host or an operator",
+                          c->arguments.args[0]);
+    }
+    screen_summary(s, "renewed %s, valid for %d days",
+                   COUNT(s->rows_n, "certificate", "certificates"), CERT_DAYS);
+    screen_note(s,
+                "next: install each certificate and its key over the old files on its machine. "
+                "Keep the owner and the mode of the key.");
+    return status;
 }

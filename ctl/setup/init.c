@@ -28,6 +28,7 @@
 #include "base/text.h"
 #include "ctl/client/cert.h"
 #include "ctl/client/ctl.h"
+#include "ctl/setup/log_key.h"
 #include "ctl/setup/restore.h"
 #include "ctl/setup/topology_layout.h"
 #include "proto/store_facts.h"
@@ -38,7 +39,8 @@
 struct layout_run {
     const struct topology *t;
     const char *snapshot; /* NULL: the shards begin empty */
-    char dir[PATH_MAX];   /* absolute */
+    struct log_key snapshot_key;
+    char dir[PATH_MAX]; /* absolute */
     char ca_dir[PATH_MAX];
     struct buffer ca, layout;
     char log_key[SEAL_KEY_LINE_BYTES];
@@ -226,6 +228,8 @@ static enum status node_make(struct layout_run *r, const struct topology_node *n
         return s;
     }
     memcpy(request.identity.name, n->name, sizeof(request.identity.name));
+    text_format(request.identity.role, sizeof(request.identity.role), "%s",
+                n->role == ROLE_WITNESS ? TLS_WITNESS : "");
     if (address_split(n->address, host, sizeof(host), port, sizeof(port))) {
         request.sans[0] = host;
     }
@@ -379,7 +383,7 @@ static enum status ca_make(struct layout_run *r, const char *given)
     return s == OK ? ca_read(r) : s;
 }
 
-static enum status plan(struct layout_run *r)
+static enum status plan(struct layout_run *r, struct ctl *c)
 {
     struct random random;
     uint64_t log_key;
@@ -392,7 +396,13 @@ static enum status plan(struct layout_run *r)
     if (s != OK) {
         return error_set(&r->error, s, "%s", status_text(s));
     }
-    return r->snapshot != NULL ? restore_plan(r->snapshot, &r->layout, &r->error) : OK;
+    if (r->snapshot == NULL) {
+        return OK;
+    }
+    s = log_key_find_for_file(c, r->snapshot, &r->snapshot_key, &r->error);
+    return s == OK
+               ? restore_plan(r->snapshot, r->snapshot_key.keys, &r->layout, &c->screen, &r->error)
+               : s;
 }
 
 static enum status make_all(struct layout_run *r, const char *ca)
@@ -412,7 +422,7 @@ static enum status make_all(struct layout_run *r, const char *ca)
         s = host_make(r, &r->t->hosts[i]);
     }
     if (s == OK && r->snapshot != NULL) {
-        s = restore_write(r->snapshot, &r->layout, r->dir, &r->error);
+        s = restore_write(r->snapshot, r->snapshot_key.keys, &r->layout, r->dir, &r->error);
     }
     return s == OK ? operator_make(r) : s;
 }
@@ -468,7 +478,13 @@ static void show(const struct layout_run *r, struct screen *s)
                 "Do not copy %s to a node. Then run: clusterctl --config "
                 "%s/operator/clusterctl.conf status",
                 r->ca_dir, r->dir);
+    screen_note(s,
+                "Keep a copy of %s and of the log.key of a data node in a safe place outside both "
+                "data centres. Without log.key you cannot restore a backup.",
+                r->ca_dir);
     if (r->snapshot != NULL) {
+        s->verdict = s->code != EXIT_HEALTHY;
+        screen_note(s, "This cluster has a new log.key. Keep the old one for the old backups.");
         screen_note(s,
                     "mailquorumd must own the *.seed files. Delete them when the cluster is well.");
         show_binding(s);
@@ -488,15 +504,17 @@ enum status run_init(struct ctl *c)
         return c->error.status;
     }
     struct layout_run r = {.t = t, .snapshot = c->arguments.args[0]};
-    enum status s = plan(&r);
+    struct screen *screen = ctl_screen(c, "init");
+    enum status s = plan(&r, c);
     s = s == OK ? directory_open(&r, o->out) : s;
     if (s == OK && (s = make_all(&r, o->ca)) != OK) {
         (void)error_prefix(&r.error, "%s is not complete. Remove it before you try again", o->out);
     }
     if (s == OK) {
-        show(&r, ctl_screen(c, "init"));
+        show(&r, screen);
     }
     c->error = r.error;
+    seal_free(r.snapshot_key.keys);
     buffer_deinit(&r.ca);
     buffer_deinit(&r.layout);
     topology_free(t);

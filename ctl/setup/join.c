@@ -1,7 +1,6 @@
 #include "ctl/setup/join.h"
 
 #include <errno.h>
-#include <glob.h>
 #include <pwd.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -13,8 +12,8 @@
 #include "base/disk.h"
 #include "ctl/client/cert.h"
 #include "ctl/setup/init.h"
+#include "ctl/setup/log_key.h"
 #include "proto/join.pb-c.h"
-#include "proto/seal.h"
 #include "proto/unpack.h"
 
 #define INSTALL_DIRECTORY "/etc/mailquorum"
@@ -45,26 +44,13 @@ static enum status replace_file(const char *path, ProtobufCBinaryData b, mode_t 
 
 /* ---- where the CA is ---- */
 
-/* The first file of the pattern that has the key of the cluster. */
-static enum status find_log_key(const char *pattern, uint64_t id, Mq__JoinFile *m, struct error *e)
+/* id 0: the cluster needs no key. */
+static enum status read_log_key(const struct ctl *c, uint64_t id, Mq__JoinFile *m, struct error *e)
 {
-    glob_t found = {0};
-    (void)glob(pattern, 0, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc && m->log_key.len == 0; i++) {
-        struct seal *seal = NULL;
-        if (seal_load(found.gl_pathv[i], &seal, e) == OK && (id == 0 || seal_has(seal, id))) {
-            (void)read_file(found.gl_pathv[i], &m->log_key, e);
-        }
-        seal_free(seal);
-    }
-    globfree(&found);
-    return m->log_key.len > 0 || id == 0
-               ? OK
-               : error_set(
-                     e, STATUS_NOT_FOUND,
-                     "%s does not have the log key of this cluster. What to do: fetch log.key "
-                     "from a data node, keep its mode 600, and name it with --log-key",
-                     pattern);
+    struct log_key key;
+    enum status s = log_key_find(c, id, &key, e);
+    seal_free(key.keys);
+    return s == OK ? read_file(key.path, &m->log_key, e) : id == 0 ? OK : s;
 }
 
 /* trusted: the CA of the cluster. The certificate must be good there. */
@@ -76,6 +62,8 @@ static enum status issue(const struct invitation *i, const char *ca, const char 
     struct tls_context *tls = NULL;
     char host[160], port[8];
     text_format(request.identity.name, sizeof(request.identity.name), "%s", n->name);
+    text_format(request.identity.role, sizeof(request.identity.role), "%s",
+                n->role == ROLE_WITNESS ? TLS_WITNESS : "");
     request.sans[0] =
         address_split(n->address, host, sizeof(host), port, sizeof(port)) ? host : NULL;
     enum status s = cert_issue(ca, &request, certificate.text, key.text, e);
@@ -95,13 +83,13 @@ enum status invitation_begin(struct invitation *i, const struct ctl *c, const Mq
 {
     const struct options *o = &c->arguments.options;
     const char *ca = o->ca != NULL ? o->ca : "ca";
-    struct path own = path_of(ca, "/" CERT_CA_FILE), keys = path_of(ca, "/../*/log.key");
+    struct path own = path_of(ca, "/" CERT_CA_FILE);
     Mq__JoinFile m = MQ__JOIN_FILE__INIT;
     text_format(i->path, sizeof(i->path), "%s/%s.join", o->out != NULL ? o->out : ".", n->name);
     text_format(i->part, sizeof(i->part), "%s.part", i->path);
     enum status s = issue(i, ca, c->config.ca[0] != '\0' ? c->config.ca : own.text, n, &m, e);
     if (s == OK && n->role != ROLE_WITNESS) {
-        s = find_log_key(o->log_key != NULL ? o->log_key : keys.text, layout->log_key, &m, e);
+        s = read_log_key(c, layout->log_key, &m, e);
     }
     struct block *packed = pack_block(&layout->base), *whole = NULL;
     if (packed != NULL) {
@@ -154,8 +142,25 @@ static enum status describe(const Mq__JoinFile *m, const Mq__Layout *f, const ch
                      "this is no join file. clusterctl member add and member replace write one");
 }
 
+/* The node itself puts the data of a cluster aside that `recover` has replaced. */
+static bool has_data_in_use(const char *data_directory, const Mq__Layout *f)
+{
+    ProtobufCBinaryData identity = {0};
+    struct error e = {0};
+    char id[33];
+    bool in_use =
+        read_file(path_of(data_directory, "/identity").text, &identity, &e) != STATUS_NOT_FOUND;
+    for (size_t i = 0; i < f->n_recovered_from && identity.data != NULL; i++) {
+        hex_format((struct bytes){f->recovered_from[i].data, f->recovered_from[i].len}, id,
+                   sizeof(id));
+        in_use &= memmem(identity.data, identity.len, id, strlen(id)) == NULL;
+    }
+    free(identity.data);
+    return in_use;
+}
+
 /* A configuration that is there may have settings of the administrator, so it stays. */
-static enum status unpack_files(const Mq__JoinFile *m, const char *cluster,
+static enum status unpack_files(const Mq__JoinFile *m, const Mq__Layout *f,
                                 const struct topology_node *n, const char *dir,
                                 const struct passwd *owner, struct error *e)
 {
@@ -168,7 +173,7 @@ static enum status unpack_files(const Mq__JoinFile *m, const char *cluster,
                  {"/node.crt", m->certificate, 0644},
                  {"/node.key", m->key, 0600},
                  {"/log.key", m->log_key, 0600}};
-    if (access(path_of(n->data_directory, "/identity").text, F_OK) == 0) {
+    if (has_data_in_use(n->data_directory, f)) {
         return error_set(e, STATUS_EXISTS,
                          "%s has the data of a node. If this is the right machine: stop "
                          "mailquorumd, move that directory away, and run this again",
@@ -184,7 +189,7 @@ static enum status unpack_files(const Mq__JoinFile *m, const char *cluster,
             s = error_set(e, status_from_errno(errno), "%s: %s", p.text, strerror(errno));
         }
     }
-    s = s == OK ? init_write_node_config(cluster, n, dir, dir, e) : s;
+    s = s == OK ? init_write_node_config(f->cluster_name, n, dir, dir, e) : s;
     return s == STATUS_EXISTS ? OK : s;
 }
 
@@ -236,7 +241,7 @@ enum status run_join(struct ctl *c)
     Mq__JoinFile *m = s == OK ? mq__join_file__unpack(NULL, file.len, file.data) : NULL;
     Mq__Layout *f = m != NULL ? mq__layout__unpack(NULL, m->layout.len, m->layout.data) : NULL;
     s = s == OK ? describe(m, f, dir, installed, &n, &c->error) : s;
-    s = s == OK ? unpack_files(m, f->cluster_name, &n, dir, owner, &c->error) : s;
+    s = s == OK ? unpack_files(m, f, &n, dir, owner, &c->error) : s;
     mq__layout__free_unpacked(f, NULL);
     mq__join_file__free_unpacked(m, NULL);
     free(file.data);

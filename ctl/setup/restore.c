@@ -10,6 +10,7 @@
 #include "base/sentence.h"
 #include "base/text.h"
 #include "ctl/client/cert.h"
+#include "ctl/setup/snapshot.h"
 #include "ctl/setup/snapshot_file.h"
 #include "proto/layout_draft.h"
 #include "proto/unpack.h"
@@ -21,7 +22,9 @@ struct planning {
     Mq__LayoutSeed seeds[SHARDS_MAX];
     uint8_t digests[SHARDS_MAX][16];
     Mq__Layout *layout;
+    struct screen *screen;
     struct sentence names;
+    struct buffer revoked; /* an encoded layout with this one field */
     size_t saved, matched;
     shard_id shared;
 };
@@ -32,13 +35,32 @@ static enum status plan_head(void *arg, const Mq__SnapshotFileHead *m)
     memcpy(&p->cluster, m->cluster_id.data, sizeof(p->cluster));
     p->layout->restored_from = (ProtobufCBinaryData){sizeof(p->cluster), p->cluster.bytes};
     p->shared = m->shared_dict;
-    return OK;
+    Mq__Layout part = MQ__LAYOUT__INIT;
+    part.n_revoked = m->n_revoked;
+    part.revoked = m->revoked;
+    return m->n_revoked > 0 ? pack_append(&part.base, &p->revoked) : OK;
+}
+
+/* The directory still sends users to the empty shard, which does not know them. */
+static void show_assignment(struct screen *s, const Mq__SnapshotFileShard *m)
+{
+    if (m->shard != SHARD_DIRECTORY) {
+        screen_line(
+            s, "Shard %s begins empty. When the cluster runs, assign its users again:", m->name);
+        screen_line(s,
+                    "clusterctl user list -o wide | awk '$2 == \"%s\" {print $1}' | clusterctl "
+                    "user assign - %s",
+                    m->name, m->name);
+    }
 }
 
 static enum status plan_shard(void *arg, const Mq__SnapshotFileShard *m)
 {
     struct planning *p = arg;
     p->saved++;
+    if (p->screen != NULL) {
+        snapshot_warn(p->screen, m);
+    }
     if (m->shard != SHARD_DIRECTORY) {
         sentence_add(&p->names, " [shard %s]", m->name);
     }
@@ -49,6 +71,10 @@ static enum status plan_shard(void *arg, const Mq__SnapshotFileShard *m)
             s->shard = m->shard;
             s->epoch_number = m->epoch_number + 1;
             s->shared_dict = p->shared != 0 ? p->shared == m->shard : s->shared_dict;
+            if (m->state == MQ__SNAPSHOT_STATE__SNAPSHOT_MISSING) {
+                show_assignment(p->screen, m);
+                continue;
+            }
             s->seed = &p->seeds[i];
             mq__layout_seed__init(s->seed);
             s->seed->index = m->index;
@@ -61,28 +87,31 @@ static enum status plan_shard(void *arg, const Mq__SnapshotFileShard *m)
     return OK;
 }
 
-enum status restore_plan(const char *file, struct buffer *layout, struct error *e)
+enum status restore_plan(const char *file, const struct seal *keys, struct buffer *layout,
+                         struct screen *screen, struct error *e)
 {
     Mq__Layout *first = mq__layout__unpack(NULL, layout->size, layout->data);
     struct layout_draft *d = first != NULL ? layout_draft_new(first) : NULL;
-    struct planning p = {.layout = d != NULL ? &d->message : NULL};
+    struct planning p = {.layout = d != NULL ? &d->message : NULL, .screen = screen};
     struct snapshot_visitor v = {.head = plan_head, .shard = plan_shard, .arg = &p};
-    uint8_t sum[32];
     char names[400];
     sentence_init(&p.names, names, sizeof(names));
-    enum status s = d != NULL ? snapshot_file_read(file, &v, sum, e)
+    enum status s = d != NULL ? snapshot_file_read(file, keys, &v, e)
                               : error_set(e, STATUS_NO_MEMORY, "out of memory");
     if (s == OK && (p.matched != p.saved || p.matched != first->n_shards)) {
         s = error_set(e, STATUS_INVALID,
                       "the topology must have exactly the shards of the snapshot:%s", names);
     } else if (s == OK) {
         d->message.version = 0;
-        for (size_t i = 0; i < first->n_nodes; i++) { /* the CA may be that of the old nodes */
+        /* The CA may be that of the old nodes. A node that recovers keeps its certificate. */
+        for (size_t i = 0; i < first->n_nodes && first->n_recovered_from == 0; i++) {
             d->message.nodes[i]->issued_ms = first->created_ms - 1000 * (CERT_BACKDATED_S + 2);
         }
         buffer_clear(layout);
         s = pack_append(&d->message.base, layout);
+        s = s == OK ? buffer_append(layout, p.revoked.data, p.revoked.size) : s;
     }
+    buffer_deinit(&p.revoked);
     free(d);
     mq__layout__free_unpacked(first, NULL);
     return s;
@@ -96,15 +125,26 @@ struct writing {
     FILE *out;
 };
 
+const char *restore_seed_path(const char *dir, uint32_t shard, char out[PATH_MAX])
+{
+    text_format(out, PATH_MAX, "%s/shard-%u.seed", dir, shard);
+    return out;
+}
+
 /* The nodes of a shard share one file by hard links. */
 static enum status write_shard(void *arg, const Mq__SnapshotFileShard *m)
 {
     struct writing *w = arg;
     const Mq__LayoutShard *s = layout_shard(w->layout, m->shard);
-    char first[PATH_MAX], path[PATH_MAX];
+    char first[PATH_MAX], dir[PATH_MAX], path[PATH_MAX];
+    if (m->state == MQ__SNAPSHOT_STATE__SNAPSHOT_MISSING) {
+        return OK;
+    }
     for (size_t i = 0; s != NULL && i < s->n_members; i++) {
         const Mq__LayoutNode *n = layout_node(w->layout, s->members[i]->node);
-        text_format(path, sizeof(path), "%s/%s/shard-%u.seed", w->dir, n->name, s->shard);
+        text_format(dir, sizeof(dir), "%s/%s", w->dir,
+                    w->layout->n_recovered_from > 0 ? "." : n->name);
+        restore_seed_path(dir, s->shard, path);
         if (n->role == ROLE_WITNESS && s->shard != SHARD_DIRECTORY) {
             continue;
         }
@@ -129,20 +169,20 @@ static enum status write_pages(void *arg, uint64_t offset, struct bytes data, bo
     bool written = fwrite(data.data, 1, data.size, w->out) == data.size;
     (void)offset;
     if (last) {
+        written = written && fflush(w->out) == 0 && fsync(fileno(w->out)) == 0;
         written = fclose(w->out) == 0 && written;
         w->out = NULL;
     }
     return written ? OK : status_from_errno(errno);
 }
 
-enum status restore_write(const char *file, const struct buffer *encoded, const char *dir,
-                          struct error *e)
+enum status restore_write(const char *file, const struct seal *keys, const struct buffer *encoded,
+                          const char *dir, struct error *e)
 {
     Mq__Layout *layout = mq__layout__unpack(NULL, encoded->size, encoded->data);
     struct writing w = {.layout = layout, .dir = dir};
     struct snapshot_visitor v = {.shard = write_shard, .data = write_pages, .arg = &w};
-    uint8_t sum[32];
-    enum status s = layout != NULL ? snapshot_file_read(file, &v, sum, e) : STATUS_NO_MEMORY;
+    enum status s = layout != NULL ? snapshot_file_read(file, keys, &v, e) : STATUS_NO_MEMORY;
     mq__layout__free_unpacked(layout, NULL);
     if (w.out != NULL) {
         fclose(w.out);

@@ -1,5 +1,5 @@
 /* Writes frames to a file and reads them back. The reader checks every rule of the format: the
- * order, shards without gaps, the sizes and the check sum. */
+ * order, shards without gaps, the sizes and the end. */
 #include "ctl/setup/snapshot_file.h"
 
 #include <errno.h>
@@ -9,28 +9,31 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "ctl/setup/snapshot_seal.h"
 #include "proto/frame.h"
 #include "proto/peer.pb-c.h"
-#include "proto/tls_digest.h"
 
-#define PATH_BYTES  4096u
-#define PAGE_BYTES  4096u
-#define DIGEST_SIZE 16u
+#define PATH_BYTES      4096u
+#define PAGE_BYTES      4096u
+#define DIGEST_SIZE     16u
+#define FRAME_BYTES_MAX (FRAME_HEAD_SIZE + FRAME_HEADER_MAX + FRAME_PAYLOAD_MAX)
 
 /* One large sync at the end would hold up the Raft logs of a node that shares the disk. */
 #define SYNC_BYTES (4u << 20)
 
 struct snapshot_writer {
-    char path[PATH_BYTES], part[PATH_BYTES];
+    char part[PATH_BYTES];
     int fd;
     bool named; /* it has its name: nothing to remove */
-    struct buffer out;
-    off_t begun_at; /* where the shard that has begun begins */
-    bool open;      /* one has */
-    uint64_t size, offset;
-    uint32_t shards;
+    struct snapshot_seal seal;
+    struct buffer frame, out;
+    bool open;                        /* a shard has begun and not ended */
+    off_t begun_at;                   /* where that shard begins */
+    uint8_t begun_tag[SEAL_TAG_SIZE]; /* of the piece before it */
+    uint64_t size, offset, free_bytes_min;
 };
 
 static enum status disk_error(struct error *e, const char *path)
@@ -61,24 +64,22 @@ static enum status put(struct snapshot_writer *w, enum frame_kind kind, const Pr
     enum status s = STATUS_NO_MEMORY;
     if (header != NULL) {
         protobuf_c_message_pack(m, header);
-        s = frame_encode(&w->out, kind, (struct bytes){header, size}, payload);
+        buffer_clear(&w->frame);
+        s = frame_encode(&w->frame, kind, (struct bytes){header, size}, payload);
     }
     free(header);
+    if (s == OK) {
+        s = snapshot_seal_close(&w->seal, (struct bytes){w->frame.data, w->frame.size}, &w->out);
+    }
     return s == OK ? write_all(w, e) : error_set(e, s, "%s", status_text(s));
 }
 
 /* Empty, or begun as this program begins one: not somebody's file that happens to be called so. */
 static bool part_is_ours(int fd)
 {
-    uint8_t head[FRAME_HEAD_SIZE];
-    struct frame f;
-    size_t size;
-    ssize_t n = pread(fd, head, sizeof(head), 0);
-    if (n != (ssize_t)sizeof(head)) {
-        return n == 0;
-    }
-    enum status s = frame_decode((struct bytes){head, sizeof(head)}, &f, &size);
-    return s == STATUS_BUSY && (head[4] | head[5] << 8) == FRAME_SNAPSHOT_FILE_HEAD;
+    uint8_t magic[SNAPSHOT_MAGIC_SIZE];
+    ssize_t n = pread(fd, magic, sizeof(magic), 0);
+    return n == 0 || (n == sizeof(magic) && memcmp(magic, SNAPSHOT_MAGIC, sizeof(magic)) == 0);
 }
 
 /* The writer holds the lock of FILE.part, and the lock ends with the process. So a file that a
@@ -100,7 +101,7 @@ static enum status part_open(struct snapshot_writer *w, struct error *e)
         mine.st_dev != named.st_dev) {
         return error_set(e, STATUS_EXISTS, "another snapshot was taken into %s just now", w->part);
     }
-    /* Whoever put it there, or had it open before, would read all that is written. */
+    /* Whoever put it there, or had it open before, could change or delete the snapshot later. */
     bool private = mine.st_uid == geteuid() && (mine.st_mode & 077) == 0;
     if (!S_ISREG(mine.st_mode) || !private || !part_is_ours(w->fd)) {
         return error_set(
@@ -112,8 +113,16 @@ static enum status part_open(struct snapshot_writer *w, struct error *e)
     return ftruncate(w->fd, 0) == 0 ? OK : disk_error(e, w->part);
 }
 
-enum status snapshot_writer_open(const char *path, const Mq__SnapshotFileHead *head,
-                                 struct snapshot_writer **out_w, struct error *e)
+static enum status name_is_free(const char *path, struct error *e)
+{
+    return access(path, F_OK) != 0
+               ? OK
+               : error_set(e, STATUS_EXISTS, "%s exists; give another name", path);
+}
+
+enum status snapshot_writer_open(const char *path, const struct seal *keys,
+                                 const Mq__SnapshotFileHead *head, struct snapshot_writer **out_w,
+                                 struct error *e)
 {
     struct snapshot_writer *w = calloc(1, sizeof(*w));
     if (w == NULL) {
@@ -124,12 +133,8 @@ enum status snapshot_writer_open(const char *path, const Mq__SnapshotFileHead *h
         free(w);
         return error_set(e, STATUS_INVALID, "the path is longer than %u bytes", PATH_BYTES - 6);
     }
-    memcpy(w->path, path, strlen(path) + 1);
-    if (access(path, F_OK) == 0) {
-        free(w);
-        return error_set(e, STATUS_EXISTS, "%s exists; give another name", path);
-    }
-    enum status s = part_open(w, e);
+    enum status s = name_is_free(path, e);
+    s = s == OK ? part_open(w, e) : s;
     if (s != OK) {
         if (w->fd >= 0) {
             close(w->fd); /* another's file: it stays */
@@ -137,7 +142,9 @@ enum status snapshot_writer_open(const char *path, const Mq__SnapshotFileHead *h
         free(w);
         return s;
     }
-    s = put(w, FRAME_SNAPSHOT_FILE_HEAD, &head->base, (struct bytes){NULL, 0}, e);
+    s = snapshot_seal_begin(&w->seal, keys, &w->out) == OK
+            ? put(w, FRAME_SNAPSHOT_FILE_HEAD, &head->base, (struct bytes){NULL, 0}, e)
+            : error_set(e, STATUS_NO_MEMORY, "out of memory");
     if (s != OK) {
         snapshot_writer_free(w);
         return s;
@@ -146,8 +153,27 @@ enum status snapshot_writer_open(const char *path, const Mq__SnapshotFileHead *h
     return OK;
 }
 
+void snapshot_writer_keep_free(struct snapshot_writer *w, uint64_t bytes)
+{
+    w->free_bytes_min = bytes;
+}
+
+static bool has_room(const struct snapshot_writer *w, uint64_t size)
+{
+    struct statvfs disk;
+    if (w->free_bytes_min == 0 || fstatvfs(w->fd, &disk) != 0) {
+        return true;
+    }
+    uint64_t free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    return free_bytes >= size && free_bytes - size >= w->free_bytes_min;
+}
+
 static bool shard_good(const Mq__SnapshotFileShard *m)
 {
+    if (m->state != MQ__SNAPSHOT_STATE__SNAPSHOT_CONFIRMED &&
+        m->state != MQ__SNAPSHOT_STATE__SNAPSHOT_UNCONFIRMED) {
+        return m->state == MQ__SNAPSHOT_STATE__SNAPSHOT_MISSING && m->size == 0;
+    }
     return m->digest.len == DIGEST_SIZE && m->environment.len == 16 && m->size != 0 &&
            m->size % PAGE_BYTES == 0 && m->index != 0;
 }
@@ -161,8 +187,14 @@ enum status snapshot_writer_shard(struct snapshot_writer *w, const Mq__SnapshotF
     if (!shard_good(shard)) {
         return error_set(e, STATUS_MALFORMED, "the description of a shard cannot be read");
     }
+    if (!has_room(w, shard->size)) {
+        return error_set(e, STATUS_NO_SPACE,
+                         "%s would fill its disk. What to do: make room, or use another disk",
+                         w->part);
+    }
     w->begun_at = lseek(w->fd, 0, SEEK_CUR);
-    w->open = true;
+    memcpy(w->begun_tag, w->seal.tag, SEAL_TAG_SIZE);
+    w->open = shard->size > 0;
     w->size = shard->size;
     w->offset = 0;
     return put(w, FRAME_SNAPSHOT_FILE_SHARD, &shard->base, (struct bytes){NULL, 0}, e);
@@ -185,7 +217,6 @@ enum status snapshot_writer_data(struct snapshot_writer *w, uint64_t offset, str
     }
     if (s == OK && last) {
         w->open = false;
-        w->shards++;
     }
     return s;
 }
@@ -197,6 +228,7 @@ enum status snapshot_writer_undo(struct snapshot_writer *w, struct error *e)
     }
     w->open = false;
     buffer_clear(&w->out);
+    memcpy(w->seal.tag, w->begun_tag, SEAL_TAG_SIZE);
     if (ftruncate(w->fd, w->begun_at) != 0 || lseek(w->fd, w->begun_at, SEEK_SET) < 0) {
         return disk_error(e, w->part);
     }
@@ -214,6 +246,8 @@ void snapshot_writer_free(struct snapshot_writer *w)
         }
         close(w->fd);
     }
+    snapshot_seal_deinit(&w->seal);
+    buffer_deinit(&w->frame);
     buffer_deinit(&w->out);
     free(w);
 }
@@ -237,18 +271,26 @@ static enum status sync_directory(const char *path, struct error *e)
     return s;
 }
 
+enum status snapshot_writer_publish(struct snapshot_writer *w, const char *path, struct error *e)
+{
+    enum status s = name_is_free(path, e);
+    if (s == OK && rename(w->part, path) != 0) {
+        s = disk_error(e, w->part);
+    }
+    w->named = s == OK;
+    return s == OK ? sync_directory(path, e) : s;
+}
+
 /* ---- reading ---- */
 
 struct scan {
     int fd;
     const char *path;
     const struct snapshot_visitor *visitor;
-    struct tls_digest *sum;
-    struct buffer in;
+    struct snapshot_seal *seal;
+    struct buffer in, frame;
     bool head, open, ended;
     uint64_t size, offset;
-    uint32_t shards;
-    uint8_t found[TLS_DIGEST_SIZE];
     struct error *e;
 };
 
@@ -278,25 +320,29 @@ static enum status fill(struct scan *r, size_t size, bool *out_end)
     return OK;
 }
 
-/* One whole frame is in r->in afterwards, or it is the end of the file. */
+/* Only the size of a piece is used before its tag is checked. */
 static enum status next_frame(struct scan *r, struct frame *out_f, bool *out_end)
 {
-    size_t size = FRAME_HEAD_SIZE;
     *out_end = false;
     buffer_clear(&r->in);
-    enum status s = fill(r, size, out_end);
+    enum status s = fill(r, SNAPSHOT_PIECE_HEAD_SIZE, out_end);
     if (s != OK || *out_end) {
         return s;
     }
-    s = frame_decode((struct bytes){r->in.data, r->in.size}, out_f, &size);
-    if (s == STATUS_BUSY) {
-        s = fill(r, size, out_end);
-        s = s == OK ? frame_decode((struct bytes){r->in.data, r->in.size}, out_f, &size) : s;
-        if (s != OK && r->e->status == s) {
-            return s;
-        }
+    size_t size = get_le32(r->in.data), used = 0;
+    if (size < FRAME_HEAD_SIZE || size > FRAME_BYTES_MAX) {
+        return corrupt(r, "a part has an impossible size");
     }
-    return s == OK ? OK : corrupt(r, "bytes that are no frame");
+    s = fill(r, SNAPSHOT_PIECE_HEAD_SIZE + size, out_end);
+    if (s != OK) {
+        return s;
+    }
+    s = snapshot_seal_open(r->seal, (struct bytes){r->in.data, r->in.size}, &r->frame);
+    if (s != OK) {
+        return s == STATUS_CORRUPT ? corrupt(r, "a part was changed, moved or removed") : s;
+    }
+    s = frame_decode((struct bytes){r->frame.data, size}, out_f, &used);
+    return s == OK && used == size ? OK : corrupt(r, "bytes that are no frame");
 }
 
 static enum status take_head(struct scan *r, const struct frame *f)
@@ -324,7 +370,7 @@ static enum status take_shard(struct scan *r, const struct frame *f)
     if (m == NULL || !shard_good(m)) {
         s = corrupt(r, "the description of a shard cannot be read");
     } else {
-        r->open = true;
+        r->open = m->size > 0;
         r->size = m->size;
         r->offset = 0;
         s = r->visitor->shard != NULL ? r->visitor->shard(r->visitor->arg, m) : OK;
@@ -343,27 +389,11 @@ static enum status take_data(struct scan *r, const struct frame *f)
     if (good) {
         r->offset += f->payload.size;
         r->open = r->offset < r->size;
-        r->shards += !r->open;
         if (r->visitor->data != NULL) {
             s = r->visitor->data(r->visitor->arg, m->offset, f->payload, m->last);
         }
     }
     mq__snapshot_data__free_unpacked(m, NULL);
-    return s;
-}
-
-static enum status take_end(struct scan *r, const struct frame *f)
-{
-    Mq__SnapshotFileEnd *m = mq__snapshot_file_end__unpack(NULL, f->header.size, f->header.data);
-    enum status s = tls_digest_finish(r->sum, r->found);
-    if (s != OK) {
-        s = error_set(r->e, s, "out of memory");
-    } else if (m == NULL || m->shards != r->shards || m->sha256.len != sizeof(r->found) ||
-               memcmp(m->sha256.data, r->found, sizeof(r->found)) != 0) {
-        s = corrupt(r, "its check sum is wrong");
-    }
-    r->ended = true;
-    mq__snapshot_file_end__free_unpacked(m, NULL);
     return s;
 }
 
@@ -375,9 +405,6 @@ static enum status take(struct scan *r, const struct frame *f)
     if (r->open != (f->kind == FRAME_SNAPSHOT_DATA)) {
         return corrupt(r, "its parts are out of order");
     }
-    if (f->kind != FRAME_SNAPSHOT_FILE_END) {
-        tls_digest_update(r->sum, (struct bytes){r->in.data, r->in.size});
-    }
     switch ((int)f->kind) {
         case FRAME_SNAPSHOT_FILE_HEAD:
             return take_head(r, f);
@@ -386,85 +413,89 @@ static enum status take(struct scan *r, const struct frame *f)
         case FRAME_SNAPSHOT_DATA:
             return take_data(r, f);
         case FRAME_SNAPSHOT_FILE_END:
-            return take_end(r, f);
+            r->ended = true;
+            return OK;
         default:
             return corrupt(r, "a part that no snapshot has");
     }
 }
 
-/* From the beginning to the end of the file; an unfinished one has no SnapshotFileEnd yet. */
-static enum status scan(struct scan *r, bool finished)
+/* From the first piece to the end of the file. */
+static enum status scan(struct scan *r)
 {
-    enum status s = tls_digest_new(&r->sum);
+    enum status s = OK;
     bool end = false;
-    if (s != OK) {
-        return error_set(r->e, s, "out of memory");
-    }
+    *r->e = (struct error){0};
     while (s == OK && !end) {
         struct frame f;
         s = next_frame(r, &f, &end);
-        if (s == OK && !end) {
-            s = take(r, &f);
-            if (s != OK && r->e->status == OK) {
-                (void)error_set(r->e, s, "%s: %s", r->path, status_text(s));
-            }
-        }
+        s = s == OK && !end ? take(r, &f) : s;
     }
-    if (s == OK && (r->open || !r->head || r->ended != finished)) {
-        s = corrupt(r, "it is not whole");
+    if (s != OK && r->e->status == OK) {
+        (void)error_set(r->e, s, "%s: %s", r->path, status_text(s));
     }
-    if (s == OK && !finished) {
-        s = tls_digest_finish(r->sum, r->found);
-    }
-    tls_digest_free(r->sum);
     buffer_deinit(&r->in);
+    buffer_deinit(&r->frame);
+    return s == OK && !r->ended ? corrupt(r, "it is not whole") : s;
+}
+
+/* After OK the caller closes r->fd. */
+static enum status scan_open(struct scan *r, uint8_t out_preface[SNAPSHOT_PREFACE_SIZE])
+{
+    r->fd = open(r->path, O_RDONLY | O_CLOEXEC);
+    ssize_t n = r->fd >= 0 ? read(r->fd, out_preface, SNAPSHOT_PREFACE_SIZE) : -1;
+    if (n == SNAPSHOT_PREFACE_SIZE &&
+        memcmp(out_preface, SNAPSHOT_MAGIC, SNAPSHOT_MAGIC_SIZE) == 0) {
+        return OK;
+    }
+    enum status s = n < 0 ? disk_error(r->e, r->path) : corrupt(r, "it does not begin like one");
+    if (r->fd >= 0) {
+        close(r->fd);
+    }
     return s;
 }
 
-enum status snapshot_file_read(const char *path, const struct snapshot_visitor *v,
-                               uint8_t out_sum[32], struct error *e)
+enum status snapshot_file_key_id(const char *path, uint64_t *out_id, struct error *e)
 {
-    struct error problem = {0};
-    struct scan r = {.path = path, .visitor = v, .e = &problem};
-    r.fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (r.fd < 0) {
-        return disk_error(e, path);
-    }
-    enum status s = scan(&r, true);
-    close(r.fd);
+    struct scan r = {.path = path, .e = e};
+    uint8_t preface[SNAPSHOT_PREFACE_SIZE] = {0};
+    enum status s = scan_open(&r, preface);
     if (s == OK) {
-        memcpy(out_sum, r.found, sizeof(r.found));
-    } else {
-        *e = problem;
+        close(r.fd);
+        *out_id = get_le64(preface + SNAPSHOT_MAGIC_SIZE);
     }
     return s;
 }
 
-/* What the disk gives back is what the check sum is of. */
-enum status snapshot_writer_finish(struct snapshot_writer *w, struct error *e)
+enum status snapshot_file_read(const char *path, const struct seal *keys,
+                               const struct snapshot_visitor *v, struct error *e)
 {
-    static const struct snapshot_visitor nobody;
-    struct error problem = {0};
-    struct scan r = {.fd = w->fd, .path = w->part, .visitor = &nobody, .e = &problem};
-    Mq__SnapshotFileEnd end = MQ__SNAPSHOT_FILE_END__INIT;
-    if (w->open || lseek(w->fd, 0, SEEK_SET) < 0) {
-        return w->open ? error_set(e, STATUS_INVALID, "a shard has not ended")
-                       : disk_error(e, w->part);
-    }
-    enum status s = scan(&r, false);
+    struct snapshot_seal seal;
+    struct scan r = {.path = path, .visitor = v, .seal = &seal, .e = e};
+    uint8_t preface[SNAPSHOT_PREFACE_SIZE] = {0};
+    enum status s = scan_open(&r, preface);
     if (s != OK) {
-        *e = problem;
         return s;
     }
-    end.shards = w->shards;
-    end.sha256 = (ProtobufCBinaryData){sizeof(r.found), r.found};
-    s = put(w, FRAME_SNAPSHOT_FILE_END, &end.base, (struct bytes){NULL, 0}, e);
-    if (s == OK && (fsync(w->fd) != 0 || rename(w->part, w->path) != 0)) {
+    s = snapshot_seal_init(&seal, keys, preface);
+    s = s == OK ? scan(&r) : error_set(e, s, "%s: %s", path, status_text(s));
+    snapshot_seal_deinit(&seal);
+    close(r.fd);
+    return s;
+}
+
+enum status snapshot_writer_finish(struct snapshot_writer *w, const struct snapshot_visitor *v,
+                                   struct error *e)
+{
+    struct scan r = {.fd = w->fd, .path = w->part, .visitor = v, .seal = &w->seal, .e = e};
+    Mq__SnapshotFileEnd end = MQ__SNAPSHOT_FILE_END__INIT;
+    if (w->open) {
+        return error_set(e, STATUS_INVALID, "a shard has not ended");
+    }
+    enum status s = put(w, FRAME_SNAPSHOT_FILE_END, &end.base, (struct bytes){NULL, 0}, e);
+    if (s == OK && (fsync(w->fd) != 0 || lseek(w->fd, SNAPSHOT_PREFACE_SIZE, SEEK_SET) < 0)) {
         s = disk_error(e, w->part);
     }
-    if (s == OK) {
-        w->named = true;
-        s = sync_directory(w->path, e);
-    }
-    return s;
+    memset(w->seal.tag, 0, SEAL_TAG_SIZE);
+    return s == OK ? scan(&r) : s;
 }

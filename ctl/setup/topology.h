@@ -17,7 +17,7 @@
  *     [shard mail-1]
  *     preference = beijing shanghai           ; sites, the first is home;
  *                                             ; default: the sites that hold data
- *     members = bj1 bj2 sh1 sh2 wit1          ; default: every data node and witness
+ *     members = bj1 bj2 sh1 sh2 wit1          ; default: every node
  *     shared_dict = yes                       ; the one shard that holds `shared` entries;
  *                                             ; default: the first
  *     [directory]

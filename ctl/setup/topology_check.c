@@ -150,15 +150,13 @@ static void list_add(struct setting_list *l, const char *item)
     }
 }
 
-/* The directory is everywhere; other shards by default on every data node and witness. */
+/* The directory is everywhere; other shards by default, too. */
 static enum status fill_members(struct topology *t, struct topology_shard *s, struct error *e)
 {
     bool directory = s == &t->shards[0];
     if (s->members.n == 0) {
         for (unsigned i = 0; i < t->nodes_n; i++) {
-            if (directory || t->nodes[i].role != ROLE_STANDBY) {
-                list_add(&s->members, t->nodes[i].name);
-            }
+            list_add(&s->members, t->nodes[i].name);
         }
     }
     for (unsigned i = 0; i < s->members.n; i++) {

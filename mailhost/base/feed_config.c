@@ -38,9 +38,6 @@ const struct setting feed_config_table[] = {
                    "certificate of this host (PEM): it names the host, its site and the mail store "
                    "that it serves"),
     SETTING_STRING("tls", "key", FEED, key, NULL, "key of this certificate, mode 0600"),
-    SETTING_STRING("tls", "revoked", FEED, revoked, "",
-                   "file with the serial numbers of revoked certificates of nodes and mail hosts, "
-                   "in hex, one on each line; empty: none"),
     SETTING_BOOLEAN("dovecot", "enabled", FEED, dovecot, "yes", "follow the Dovecot of this host"),
     SETTING_STRING("dovecot", "doveadm", FEED, doveadm, "/usr/bin/doveadm", "path of doveadm"),
     SETTING_STRING("dovecot", "config", FEED, doveadm_config, "",
@@ -84,7 +81,8 @@ const struct setting feed_config_table[] = {
     SETTING_STRING(
         "copy", "to", FEED, copy_to, "",
         "copy the mail of this store to another one: STORE@host:port, with the store and "
-        "the address of the other mailfeed; default: as clusterctl copy pair says"),
+        "the address of the other mailfeed, and perhaps +STORE@host:port for a third site; "
+        "default: as clusterctl copy pair says"),
     SETTING_STRING(
         "copy", "listen", FEED, copy_listen, "",
         "address:port where the other store may copy its mail to this one; default: [::]:7411"),
@@ -208,17 +206,6 @@ bool feed_config_is_important(const struct feed_config *c, const char *user)
     return matches(&c->important_users, user, 0);
 }
 
-bool feed_config_pair(struct feed_config *c, const char *to)
-{
-    const char *address = address_behind_name(to);
-    c->copy_store[0] = '\0';
-    if (address != NULL) {
-        snprintf(c->copy_store, sizeof(c->copy_store), "%.*s", (int)(address - 1 - to), to);
-        snprintf(c->copy_address, sizeof(c->copy_address), "%s", address);
-    }
-    return address != NULL;
-}
-
 bool feed_config_public(const struct feed_config *c, const char *user, char out[SETTING_ITEM_MAX])
 {
     for (unsigned i = 0; i < c->copy_namespaces.n; i++) {
@@ -306,7 +293,7 @@ static enum status check_busy_hours(struct feed_config *c, struct error *e)
 static enum status check_copy(struct feed_config *c, struct error *e)
 {
     char host[SETTING_ITEM_MAX], port[8];
-    if (c->copy_to[0] != '\0' && !feed_config_pair(c, c->copy_to)) {
+    if (c->copy_to[0] != '\0' && !copy_targets_parse(c->copy_to, c->copies)) {
         return error_set(e, STATUS_INVALID,
                          "[copy] to: '%s' is not STORE@host:port, with the mail store in the other "
                          "host's certificate",

@@ -3,6 +3,7 @@
 #ifndef MQ_MAILHOST_BASE_FEED_CONFIG_H
 #define MQ_MAILHOST_BASE_FEED_CONFIG_H
 
+#include "base/cluster_settings.h"
 #include "base/error.h"
 #include "base/identity.h"
 #include "base/settings.h"
@@ -35,7 +36,6 @@ struct feed_config {
     char user[NAME_MAX_BYTES + 1];       /* that the feed becomes when it is started by root */
     char state_directory[FEED_PATH_MAX]; /* empty: the feed keeps nothing */
     char ca[FEED_PATH_MAX], certificate[FEED_PATH_MAX], key[FEED_PATH_MAX];
-    char revoked[FEED_PATH_MAX]; /* empty: none */
     char doveadm[FEED_PATH_MAX], doveadm_config[FEED_PATH_MAX], users_file[FEED_PATH_MAX];
     struct setting_list users, exclude_users; /* patterns of names; users: none stands for all */
     struct setting_list exclude;              /* beginnings of names, as doveadm prints them */
@@ -51,12 +51,10 @@ struct feed_config {
     char postqueue[FEED_PATH_MAX], postconf[FEED_PATH_MAX], postmulti[FEED_PATH_MAX];
     char queue_log[FEED_PATH_MAX], journalctl[FEED_PATH_MAX];
     uint64_t queue_interval_ms, queue_deadline_ms;
-    char copy_to[SETTING_ITEM_MAX]; /* STORE@host:port; empty: the cluster says it */
-    /* The partner now (feed_config_pair). Only this store may copy its mail here. Empty: none. */
-    char copy_store[NAME_MAX_BYTES + 1];
-    char copy_address[SETTING_ITEM_MAX];
-    char copy_listen[128]; /* address:port */
-    uint32_t copy_port;    /* its port */
+    char copy_to[SETTING_ITEM_MAX];    /* for copy_targets_parse(); empty: the cluster says it */
+    struct copy_target copies[COPIES]; /* now; only these stores may copy their mail here */
+    char copy_listen[128];             /* address:port */
+    uint32_t copy_port;                /* its port */
     struct copy_limits copy_limits, busy_limits;
     char busy_hours[16];
     unsigned busy_from_minute, busy_to_minute; /* its parts, of the local day; equal: never */
@@ -82,8 +80,6 @@ enum status feed_config_identify(struct feed_config *c, struct tls_context **out
 bool feed_config_follows(const struct feed_config *c, const char *user);
 /* Does [copy] important_users name this user? */
 bool feed_config_is_important(const struct feed_config *c, const char *user);
-/* Sets the partner. to: STORE@host:port. false: it is none, and there is no partner now. */
-bool feed_config_pair(struct feed_config *c, const char *to);
 /* The prefix of the public namespace that counts as mail of this user. false: there is none. */
 bool feed_config_public(const struct feed_config *c, const char *user, char out[SETTING_ITEM_MAX]);
 /* Does the mailbox lie there? name: as doveadm prints it. */

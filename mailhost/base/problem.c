@@ -26,6 +26,13 @@ const struct problem *problem_find(const struct problems *t, enum problem_kind k
     return at < 0 ? NULL : &t->items[at];
 }
 
+bool problem_names_other(const struct problems *t, enum problem_kind kind, const char *object,
+                         const char *name)
+{
+    const struct problem *x = problem_find(t, kind, object);
+    return x != NULL && strcmp(x->names[0], name) != 0;
+}
+
 static void take_out(struct problems *t, uint32_t at)
 {
     memmove(&t->items[at], &t->items[at + 1], (t->n - at - 1) * sizeof(t->items[0]));

@@ -46,6 +46,10 @@ void problem_raise(struct problems *t, enum problem_kind kind, const char *objec
                    const struct problem_facts *facts);
 /* false: there is no such problem. */
 bool problem_clear(struct problems *t, enum problem_kind kind, const char *object);
+/* Does the problem exist, and is its first name another one? Two parts of the feed that can have
+ * the same problem with different stores ask this. */
+bool problem_names_other(const struct problems *t, enum problem_kind kind, const char *object,
+                         const char *name);
 /* NULL: not there. */
 const struct problem *problem_find(const struct problems *t, enum problem_kind kind,
                                    const char *object);

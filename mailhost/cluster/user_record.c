@@ -98,3 +98,45 @@ bool user_record_damaged(const Mq__MessageRow *m, const char *store)
 {
     return is_among(m->damaged, m->n_damaged, store);
 }
+
+static uint64_t less(uint64_t n, uint64_t by)
+{
+    return n > by ? n - by : 0;
+}
+
+/* A message also counts as the sole one of a store if it is damaged in the others. */
+uint64_t user_record_elsewhere(const Mq__Mailbox *m, const Mq__StoreCursor *a,
+                               const Mq__StoreCursor *b)
+{
+    uint64_t sole = 0, damaged = 0, lacked = m->messages;
+    for (size_t i = 0; i < m->n_stores; i++) {
+        const Mq__StoreCursor *c = m->stores[i];
+        if (c == a || c == b) {
+            uint64_t lacks = less(m->messages, c->messages);
+            lacked = lacks < lacked ? lacks : lacked;
+            damaged += c->damaged;
+        } else if (c->present) {
+            sole += c->sole_messages;
+        }
+    }
+    sole = less(sole, damaged);
+    return sole < lacked ? sole : lacked;
+}
+
+uint64_t user_record_beyond(const Mq__Mailbox *m, const Mq__StoreCursor *a,
+                            const Mq__StoreCursor *b)
+{
+    bool third = false;
+    for (size_t i = 0; i < m->n_stores; i++) {
+        third |= m->stores[i]->present && m->stores[i] != a && m->stores[i] != b;
+    }
+    if (a == NULL || !third) {
+        return a != NULL ? a->sole_messages : 0;
+    }
+    if (b == NULL) {
+        return a->messages;
+    }
+    uint64_t n = less(m->messages + b->damaged,
+                      b->messages + m->held_messages + user_record_elsewhere(m, a, b));
+    return n < a->sole_messages ? a->sole_messages : n < a->messages ? n : a->messages;
+}

@@ -33,6 +33,13 @@ bool user_record_page_valid(const struct user_record *r, const Mq__QueryResult *
 enum status user_record_confirm(struct call *call, struct uplink *uplink, Mq__HomeConfirm *m);
 /* The row of a store that has the mailbox now, or NULL. */
 const Mq__StoreCursor *user_record_store(const Mq__Mailbox *m, const char *store);
+/* How many messages of the mailbox neither store has, at least. They lie in a third store. a and b:
+ * of user_record_store(). */
+uint64_t user_record_elsewhere(const Mq__Mailbox *m, const Mq__StoreCursor *a,
+                               const Mq__StoreCursor *b);
+/* How many messages `a` has, and `b` lacks or has damaged. */
+uint64_t user_record_beyond(const Mq__Mailbox *m, const Mq__StoreCursor *a,
+                            const Mq__StoreCursor *b);
 /* Does the store have the message, damaged or not? Of an expunged one: has it deleted it? */
 bool user_record_has(const Mq__MessageRow *m, const char *store);
 bool user_record_damaged(const Mq__MessageRow *m, const char *store);

@@ -17,17 +17,39 @@ static uint64_t now_ms(const struct copier *c)
     return c->loop->now_ms;
 }
 
+static const struct copy_target *target(const struct copier *c)
+{
+    return &c->config->copies[c->to];
+}
+
+/* Both copiers share the row of a problem. That of the partner matters more. */
+static void raise_problem(struct copier *c, enum problem_kind kind, const char *object,
+                          const struct problem_facts *facts)
+{
+    if (c->to == COPY_PARTNER ||
+        !problem_names_other(c->problems, kind, object, target(c)->store)) {
+        problem_raise(c->problems, kind, object, clock_wall_ms(&clock_system), facts);
+    }
+}
+
+static void clear_problem(struct copier *c, enum problem_kind kind, const char *object)
+{
+    if (!problem_names_other(c->problems, kind, object, target(c)->store)) {
+        problem_clear(c->problems, kind, object);
+    }
+}
+
 /* why: the reason that the gate gave, or "". */
 static void carry_out(struct copier *c, struct copy_user *u, struct schedule_step step,
                       const char *why)
 {
     if (step.problem == PROBLEM_ENDS) {
-        problem_clear(c->problems, PROBLEM_COPY, u->name);
+        clear_problem(c, PROBLEM_COPY, u->name);
     } else if (step.problem == PROBLEM_BEGINS) {
-        problem_raise(
-            c->problems, PROBLEM_COPY, u->name, clock_wall_ms(&clock_system),
+        raise_problem(
+            c, PROBLEM_COPY, u->name,
             &(struct problem_facts){.cause = (enum problem_cause)(CAUSE_COPY + step.cause),
-                                    .names = {c->config->copy_store, why},
+                                    .names = {target(c)->store, why},
                                     .numbers = {u->failures}});
     }
     if (step.undelete && c->errand.phase == DSYNC_IDLE) {
@@ -134,6 +156,7 @@ static void confirm_repair(struct copier_lane *l, struct copy_user *u)
 static void on_agreed(struct sender *sender)
 {
     struct copier_lane *l = container_of(sender, struct copier_lane, sender);
+    l->user->agreed_ms = now_ms(l->copier);
     if (sender->run.probes) {
         schedule_apart(&l->copier->schedule, l->user);
     }
@@ -155,7 +178,9 @@ static void on_over(struct sender *sender)
     struct copier *c = l->copier;
     struct copy_user *u = l->user;
     const struct run *r = &sender->run;
-    if (r->end >= MAIL_END_FAILED && r->probes && c->errand.phase == DSYNC_IDLE) {
+    /* A run to the partner may have put its own probe in the place of ours. */
+    bool shared = r->yielded && u->partner->state == COPY_RUNS;
+    if (r->end >= MAIL_END_FAILED && r->probes && !shared && c->errand.phase == DSYNC_IDLE) {
         (void)dsync_start(&c->errand, DSYNC_PROBE, u->name, NULL, NULL); /* removes it */
     }
     l->user = NULL;
@@ -164,9 +189,9 @@ static void on_over(struct sender *sender)
     }
     struct schedule_step step =
         schedule_ended(&c->schedule, u, r, &sender->relay.dsync.state, now_ms(c));
-    if (r->end >= MAIL_END_FAILED ? u->failures > 0 : r->end == MAIL_END_NOT_KEPT) {
-        log_warn("event=copy.failed user=%s failures=%u end=%s why=\"%s\"", u->name, u->failures,
-                 words_mail_end(r->end), r->why);
+    if (r->end >= MAIL_END_FAILED ? u->failures > 0 && !r->yielded : r->end == MAIL_END_NOT_KEPT) {
+        log_warn("event=copy.failed user=%s failures=%u end=%s to=%s why=\"%s\"", u->name,
+                 u->failures, words_mail_end(r->end), target(c)->store, r->why);
     } else if (r->end < MAIL_END_FAILED && r->way > MAIL_REFILL) {
         log_info("event=copy.at_home user=%s mailbox=\"%s\" messages=%llu", u->name,
                  r->mailbox.name,
@@ -185,12 +210,11 @@ static void say_unreachable(struct copier *c, const char *why)
     c->dial_after_ms = now_ms(c) + COPIER_DIAL_MS;
     if (strcmp(c->unreachable, why) != 0) {
         snprintf(c->unreachable, sizeof(c->unreachable), "%s", why);
-        log_warn("event=copy.unreachable to=%s address=%s why=\"%s\"", c->config->copy_store,
-                 c->config->copy_address, why);
+        log_warn("event=copy.unreachable to=%s address=%s why=\"%s\"", target(c)->store,
+                 target(c)->address, why);
     }
-    problem_raise(
-        c->problems, PROBLEM_COPY_FEED, "", clock_wall_ms(&clock_system),
-        &(struct problem_facts){.names = {c->config->copy_store, c->config->copy_address}});
+    raise_problem(c, PROBLEM_COPY_FEED, "",
+                  &(struct problem_facts){.names = {target(c)->store, target(c)->address}});
 }
 
 static void on_found(struct lookup *l, const char *problem)
@@ -224,8 +248,8 @@ static void on_dialled(struct sender *sender, const char *why)
         lookup_answered(&c->lookup, &sender->relay.connection.tcp);
         c->tried = 0;
         c->unreachable[0] = '\0';
-        problem_clear(c->problems, PROBLEM_COPY_FEED, "");
-    } else if (!c->stopping && c->config->copy_store[0] != '\0' &&
+        clear_problem(c, PROBLEM_COPY_FEED, "");
+    } else if (!c->stopping && target(c)->store[0] != '\0' &&
                addresses_next(&c->lookup.addresses, ++c->tried, 0, &wait_ms) == NULL) {
         c->tried = 0;
         say_unreachable(c, why);
@@ -238,7 +262,7 @@ static void on_dialled(struct sender *sender, const char *why)
 static void level_modseq(struct copier *c, struct copy_user *u, const Mq__Mailbox *m)
 {
     const Mq__StoreCursor *here = user_record_store(m, c->config->store);
-    const Mq__StoreCursor *there = user_record_store(m, c->config->copy_store);
+    const Mq__StoreCursor *there = user_record_store(m, target(c)->store);
     char name[DSYNC_MAILBOX_MAX + 1];
     bool settled = u->state == COPY_IDLE && u->copied_ms != 0 &&
                    now_ms(c) >= u->copied_ms + SCHEDULE_SETTLE_MS;
@@ -296,14 +320,17 @@ static void begin_checks(struct copier *c)
         if (u != NULL && is_checked(c, u)) {
             schedule_check_at(&c->schedule, u, now_ms(c) + SCHEDULE_CHECK_MS);
         } else if (u != NULL) {
-            *k = (struct copier_check){
-                {.uplink = c->uplink,
-                 .user = u->name,
-                 .page = on_page,
-                 .done = on_record,
-                 .arg = c},
-                u,
-                {.home = c->config->store, .copy = c->config->copy_store, .began_ms = now_ms(c)}};
+            *k = (struct copier_check){{.uplink = c->uplink,
+                                        .user = u->name,
+                                        .page = on_page,
+                                        .done = on_record,
+                                        .arg = c},
+                                       u,
+                                       {.home = c->config->store,
+                                        .copy = target(c)->store,
+                                        .third = c->config->copies[COPY_THIRD].store,
+                                        .to = c->to,
+                                        .began_ms = now_ms(c)}};
             user_record_ask(&k->record);
         }
     }
@@ -311,12 +338,19 @@ static void begin_checks(struct copier *c)
 
 /* ---- turns ---- */
 
-/* The probe of a failed run is removed before the next one is made. */
+static bool is_probing(const struct copier *c)
+{
+    return c != NULL && !c->schedule.apart &&
+           (c->schedule.runs > 0 ||
+            (c->unreachable[0] == '\0' && schedule_has_run(&c->schedule, 1)));
+}
+
+/* The probe of a failed run is removed before the next one is made. The partner probes first. */
 static unsigned runs_max(const struct copier *c)
 {
-    bool tidies = !c->schedule.apart && c->errand.phase != DSYNC_IDLE;
-    return tidies || throttle_pauses(&c->throttle, now_ms(c)) ? 0
-                                                              : (unsigned)c->throttle.limits.runs;
+    bool waits = !c->schedule.apart && (c->errand.phase != DSYNC_IDLE || is_probing(c->partner));
+    return waits || throttle_pauses(&c->throttle, now_ms(c)) ? 0
+                                                             : (unsigned)c->throttle.limits.runs;
 }
 
 static void begin_run(struct copier_lane *l)
@@ -324,6 +358,12 @@ static void begin_run(struct copier_lane *l)
     struct copier *c = l->copier;
     struct run run;
     l->user = schedule_next_run(&c->schedule, runs_max(c), now_ms(c), &run);
+    if (schedule_must_yield(l->user, &run, now_ms(c))) {
+        run = (struct run){.is_long = run.is_long, .yielded = true, .end = MAIL_END_FAILED};
+        (void)schedule_ended(&c->schedule, l->user, &run, NULL, now_ms(c));
+        l->user = NULL;
+        return;
+    }
     if (run.probes) {
         struct random r;
         random_init_system(&r);
@@ -334,7 +374,7 @@ static void begin_run(struct copier_lane *l)
 
 static bool is_on(const struct copier *c)
 {
-    return c->lanes_n > 0 && !c->stopping && c->config->copy_store[0] != '\0' &&
+    return c->lanes_n > 0 && !c->stopping && target(c)->store[0] != '\0' &&
            c->config->names.separator != '\0';
 }
 
@@ -378,6 +418,11 @@ void copier_tick(struct copier *c)
     schedule_tick(&c->schedule, now_ms(c));
     for (unsigned i = 0; i < c->lanes_n; i++) {
         struct sender *r = &c->lanes[i].sender;
+        bool disturbs = r->state == SENDER_RUNS || (r->state > SENDER_READY && r->run.probes);
+        if (disturbs && schedule_must_yield(c->lanes[i].user, &r->run, now_ms(c))) {
+            r->run.yielded = true;
+            sender_hang_up(r, "the run to the partner goes first");
+        }
         sender_tick(r);
         if (r->relay.throttled && !throttle_pauses(&c->throttle, now_ms(c))) {
             relay_throttle(&r->relay, false);
@@ -388,7 +433,8 @@ void copier_tick(struct copier *c)
 void copier_redial(struct copier *c)
 {
     lookup_forget(&c->lookup);
-    must(lookup_init(&c->lookup, c->config->copy_address, on_found) == OK);
+    must(target(c)->store[0] == '\0' ||
+         lookup_init(&c->lookup, target(c)->address, on_found) == OK);
     c->schedule.apart = false;
     c->tried = 0;
     problem_clear(c->problems, PROBLEM_COPY_FEED, "");
@@ -403,7 +449,7 @@ enum status copier_start(struct copier *c)
 {
     static const struct sender_ops ops = {
         .dialled = on_dialled, .agreed = on_agreed, .sent = on_sent, .over = on_over};
-    must(lookup_init(&c->lookup, c->config->copy_address, on_found) == OK);
+    must(lookup_init(&c->lookup, target(c)->address, on_found) == OK);
     schedule_init(&c->schedule);
     c->lanes = calloc(c->config->copy_limits.runs, sizeof(*c->lanes));
     if (c->lanes == NULL) {
@@ -413,7 +459,7 @@ enum status copier_start(struct copier *c)
     dsync_init(&c->errand, &c->loop->uv, c->config);
     for (; c->lanes_n < c->config->copy_limits.runs; c->lanes_n++) {
         c->lanes[c->lanes_n].copier = c;
-        sender_init(&c->lanes[c->lanes_n].sender, c->loop, c->config, c->uplink, &ops);
+        sender_init(&c->lanes[c->lanes_n].sender, c->loop, c->config, target(c), c->uplink, &ops);
     }
     return OK;
 }

@@ -1,5 +1,6 @@
 /* Copies the mail of the users who are at home in this store to the store of another site. A
- * handle; one in each feed whose store has a partner. schedule.h decides, and this file acts:
+ * handle; a feed has one for its partner, and one for a third store. schedule.h decides, and this
+ * file acts:
  *
  *   a lane    takes the next user, and makes one run (sender.h). throttle.h has the limits for all
  *   a check   reads the record of one user. It also finds that an administrator has ordered a
@@ -42,6 +43,8 @@ struct copier {
     /* Set by the owner before; borrowed. */
     struct loop *loop;
     const struct feed_config *config;
+    unsigned to;                  /* COPY_PARTNER or COPY_THIRD */
+    const struct copier *partner; /* the other one, for that of the third store; else NULL */
     struct tls_context *const *tls;
     struct problems *problems;
     struct uplink *uplink;
@@ -74,7 +77,7 @@ void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why);
 void copier_reported(struct copier *c, struct copy_user *u, enum copy_reason why, uint64_t digest);
 void copier_resumed(struct copier *c, struct copy_user *u);
 void copier_looked(struct copier *c, struct copy_user *u, uint64_t clean_ms, bool lost);
-/* The partner in the configuration has changed. The owner forgets or marks its users. */
+/* Its store in the configuration has changed. The owner forgets or marks its users. */
 void copier_redial(struct copier *c);
 /* An administrator may have ordered something for this user. */
 void copier_touch(struct copier *c, struct copy_user *u);

@@ -285,7 +285,9 @@ static void on_dsync_ended(struct dsync *d)
 
 bool gate_admits(const struct feed_config *c, const struct tls_identity *who)
 {
-    return who->kind == TLS_HOST && who->store[0] != '\0' && strcmp(who->store, c->copy_store) == 0;
+    return who->kind == TLS_HOST && who->store[0] != '\0' &&
+           (strcmp(who->store, c->copies[COPY_PARTNER].store) == 0 ||
+            strcmp(who->store, c->copies[COPY_THIRD].store) == 0);
 }
 
 enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char *copy)
@@ -530,7 +532,7 @@ static enum mail_end admit(struct gate_session *s, const Mq__MailBegin *m)
 {
     uint64_t now_ms = uv_now(&s->gate->loop->uv);
     s->waits_ms = s->waits_ms != 0 ? s->waits_ms : now_ms;
-    enum mail_end end = s->gate->admit(s->gate, m, s->waits_ms);
+    enum mail_end end = s->gate->admit(s->gate, s->home, m, s->waits_ms);
     if (end == MAIL_END_DONE && has_other_session(s, m->user, GATE_PRUNES)) {
         end = MAIL_END_AGAIN;
     }
@@ -710,7 +712,7 @@ static void on_ready(struct connection *c)
     struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
     if (!gate_admits(s->gate->config, tls_peer(c->tls))) {
         connection_close(c, STATUS_DENIED, "%s is no mail host of the partner of this store (%s)",
-                         tls_peer(c->tls)->name, s->gate->config->copy_store);
+                         tls_peer(c->tls)->name, s->gate->config->copies[COPY_PARTNER].store);
         return;
     }
     const char *host = tls_peer(c->tls)->name;
@@ -720,7 +722,7 @@ static void on_ready(struct connection *c)
     if (connection_closing(c)) {
         return;
     }
-    snprintf(s->home, sizeof(s->home), "%s", s->gate->config->copy_store);
+    snprintf(s->home, sizeof(s->home), "%s", tls_peer(c->tls)->store);
     s->state = GATE_READY;
     connection_set_established(c, 0);
 }
@@ -821,8 +823,14 @@ enum status gate_start(struct gate *g, struct error *e)
     enum status s = acceptor_open_text(&g->acceptor, &g->loop->uv, g->config->copy_listen, e);
     if (s != OK) {
         acceptor_close(&g->acceptor);
+        return error_prefix(e, "[copy] listen");
     }
-    return s == OK ? OK : error_prefix(e, "[copy] listen");
+    s = g->config->state_directory[0] != '\0' ? prune_seen_open(&g->seen, g->config->state) : OK;
+    if (s != OK) {
+        log_warn("event=gate.no_file file=%s/seen why=\"%s\" then=\"it is kept in memory\"",
+                 g->config->state_directory, status_text(s));
+    }
+    return OK;
 }
 
 void gate_tick(struct gate *g)

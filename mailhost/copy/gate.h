@@ -47,8 +47,10 @@ struct gate {
     const struct feed_config *config;
     struct tls_context *const *tls;
     struct uplink *uplink;
-    /* May the run that waits since since_ms begin? DONE: yes. AGAIN: ask again soon. */
-    enum mail_end (*admit)(struct gate *g, const Mq__MailBegin *m, uint64_t since_ms);
+    /* May the run of the store `from`, which waits since since_ms, begin? DONE: yes. AGAIN: ask
+     * again soon. */
+    enum mail_end (*admit)(struct gate *g, const char *from, const Mq__MailBegin *m,
+                           uint64_t since_ms);
     /* Something may have changed here. */
     void (*copied)(struct gate *g, const char *user, enum gate_change change);
     /* The mailbox has new files under its old UIDs, which the record cannot see. */
@@ -71,7 +73,8 @@ struct gate {
     bool stopping;
 };
 
-/* Listens at [copy] listen. INVALID, or another error of acceptor_open_text(). */
+/* Listens at [copy] listen, and opens the file of prune_seen. INVALID, or another error of
+ * acceptor_open_text(); then it may be called again. */
 enum status gate_start(struct gate *g, struct error *e);
 /* To be called often: for runs that wait, and connections that are idle. */
 void gate_tick(struct gate *g);
@@ -83,9 +86,9 @@ void gate_hang_up(struct gate *g);
 void gate_stop(struct gate *g);
 void gate_deinit(struct gate *g);
 
-/* Only hosts of this store's partner may copy mail here. Any host of a user's site can
- * become the home of a user who has none (storage/apply_home.c), so the record alone is not enough.
- * Pure. */
+/* Only hosts of the stores to which this one copies may copy mail here. Any host of a user's site
+ * can become the home of a user who has none (storage/apply_home.c), so the record alone is not
+ * enough. Pure. */
 bool gate_admits(const struct feed_config *c, const struct tls_identity *who);
 /* May the store `home` write the mail of the user whose mailboxes are `r` to the store `copy`?
  * MAIL_END_DONE: yes. Pure. */

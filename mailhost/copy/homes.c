@@ -1,7 +1,8 @@
-/* The file has three kinds of lines. A tab separates their fields:
+/* The file has four kinds of lines. A tab separates their fields:
  *
- *   cluster ID
- *   partner VERSION STORE@host:port
+ *   cluster ID [CONFIGURED_ID]     the second one only after `clusterctl recover`
+ *   partner VERSION STORE@host:port[+STORE@host:port]
+ *   revoked KIND NAME BEFORE_MS
  *   home GENERATION CHANGED_MS open|closed STORE USER
  *
  * A user is never removed: a user database that is empty for a moment must not open the gate. */
@@ -140,14 +141,22 @@ void homes_forgotten(struct homes *h, const char *user)
 
 static void add_cluster(struct homes *h)
 {
-    char id[UUID_TEXT_SIZE];
+    char id[UUID_TEXT_SIZE], configured[UUID_TEXT_SIZE];
     uuid_format(&h->config->cluster, id);
-    state_file_add(&h->file, "cluster\t%s", id);
+    uuid_format(&h->configured, configured);
+    state_file_add(&h->file, "cluster\t%s%s%s", id, h->recovered ? "\t" : "",
+                   h->recovered ? configured : "");
 }
 
 static void add_partner(struct homes *h)
 {
     state_file_add(&h->file, "partner\t%" PRIu64 "\t%s", h->partner_version, h->partner);
+}
+
+static void add_revoked(struct homes *h, const Mq__Revocation *r)
+{
+    state_file_add(&h->file, "revoked\t%s\t%s\t%" PRIu64,
+                   tls_identity_kind_name((enum tls_identity_kind)r->kind), r->name, r->before_ms);
 }
 
 static uint64_t add_user(struct homes *h, const struct home_user *u)
@@ -162,6 +171,9 @@ static void add_all(struct state_file *f)
     struct homes *h = container_of(f, struct homes, file);
     add_cluster(h);
     add_partner(h);
+    for (size_t i = 0; i < h->revoked.n; i++) {
+        add_revoked(h, h->revoked.list[i]);
+    }
     for (size_t i = 0; i < HOMES_BUCKETS; i++) {
         for (const struct home_user *u = h->buckets[i]; u != NULL; u = u->next) {
             (void)add_user(h, u);
@@ -177,13 +189,21 @@ static bool take_line(struct state_file *f, char *line)
     while (n < FIELDS && line != NULL) {
         field[n++] = strsep(&line, "\t");
     }
-    if (n == 2 && strcmp(field[0], "cluster") == 0) {
+    if ((n == 2 || n == 3) && strcmp(field[0], "cluster") == 0) {
+        struct uuid then;
+        h->recovered = n == 3 && uuid_parse(field[2], &then) && uuid_equal(&then, &h->configured);
         return uuid_parse(field[1], &h->config->cluster);
     }
     if (n == 3 && strcmp(field[0], "partner") == 0) {
         h->partner_version = strtoull(field[1], NULL, 10);
         snprintf(h->partner, sizeof(h->partner), "%s", field[2]);
         return true;
+    }
+    if (n == 4 && strcmp(field[0], "revoked") == 0) {
+        Mq__Revocation r = {.kind = tls_identity_kind_of(field[1]),
+                            .name = field[2],
+                            .before_ms = strtoull(field[3], NULL, 10)};
+        return revoked_add(&h->revoked, &r) != STATUS_INVALID;
     }
     struct home_user *u =
         n == FIELDS && strcmp(field[0], "home") == 0 && doveadm_user_valid(field[5])
@@ -204,10 +224,31 @@ static bool fits(const char *text, size_t size)
     return strlen(text) < size && strpbrk(text, "\t\n") == NULL;
 }
 
+/* The old cluster may have moved users here after the survivor heard of it last. Their generations
+ * would beat those of the new record for ever. */
+static void give_up_own_homes(struct homes *h)
+{
+    for (size_t i = 0; i < HOMES_BUCKETS; i++) {
+        for (struct home_user *u = h->buckets[i]; u != NULL; u = u->next) {
+            if (strcmp(u->home.store, h->config->store) == 0) {
+                u->home = (struct known_home){0};
+                (void)add_user(h, u);
+            }
+            u->read_ms = 0;
+        }
+    }
+}
+
 void homes_bind(struct homes *h, const struct uuid *cluster)
 {
     char id[UUID_TEXT_SIZE];
-    if (uuid_zero(&h->config->cluster) && !uuid_zero(cluster)) {
+    if (!uuid_equal(&h->config->cluster, cluster) && !uuid_zero(cluster)) {
+        h->recovered = !uuid_zero(&h->config->cluster);
+        if (h->recovered) {
+            give_up_own_homes(h);
+        }
+        h->partner_version = 0; /* the other cluster may have older versions of the settings */
+        memset(h->watch.since_ms, 0, sizeof(h->watch.since_ms));
         h->config->cluster = *cluster;
         add_cluster(h);
         uuid_format(cluster, id);
@@ -223,6 +264,20 @@ void homes_keep_partner(struct homes *h, const char *to, uint64_t version)
         h->partner_version = version;
         add_partner(h);
     }
+}
+
+/* A node that somebody has taken over must not revoke the certificates of the future. */
+bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a)
+{
+    bool more = false;
+    for (size_t i = 0; i < a->n_revoked; i++) {
+        if (a->revoked[i]->before_ms <= clock_wall_ms(&clock_system) &&
+            revoked_add(&h->revoked, a->revoked[i]) == OK) {
+            add_revoked(h, a->revoked[i]);
+            more = true;
+        }
+    }
+    return more;
 }
 
 /* ---- what the record says ---- */
@@ -350,7 +405,7 @@ static void on_page(struct call *c)
  * user has a shard. */
 static bool is_watched(const struct homes *h, shard_id shard)
 {
-    return shard == SHARD_DIRECTORY ? h->config->copy_store[0] != '\0'
+    return shard == SHARD_DIRECTORY ? h->config->copies[COPY_PARTNER].store[0] != '\0'
                                     : h->has_shard(h->arg, shard);
 }
 
@@ -394,7 +449,8 @@ static void say_problems(struct homes *h)
             &(struct problem_facts){.names = {u->name, u->home.closed ? c->store : u->home.store},
                                     .numbers = {h->disputed_n}});
     }
-    if (h->file.failed == OK && (h->file.directory >= 0 || c->copy_store[0] == '\0')) {
+    if (h->file.failed == OK &&
+        (h->file.directory >= 0 || c->copies[COPY_PARTNER].store[0] == '\0')) {
         problem_clear(h->problems, PROBLEM_STATE, "");
     } else {
         problem_raise(
@@ -418,7 +474,7 @@ void homes_tick(struct homes *h)
 enum status homes_open(struct homes *h, struct error *e)
 {
     struct feed_config *c = h->config;
-    struct uuid wanted = c->cluster;
+    h->configured = c->cluster;
     list_init(&h->disputed);
     list_init(&h->moving);
     h->watch.heard_ms = uv_now(h->loop);
@@ -432,10 +488,9 @@ enum status homes_open(struct homes *h, struct error *e)
                          "clusterctl home list is right, and remove the file",
                          c->state_directory, status_text(s));
     }
-    if (!uuid_zero(&wanted) && !uuid_equal(&wanted, &c->cluster)) {
+    if (!h->recovered && !uuid_zero(&h->configured) && !uuid_equal(&h->configured, &c->cluster)) {
         c->cluster = (struct uuid){0};
-        h->partner_version = 0; /* a backup has older versions of the settings */
-        homes_bind(h, &wanted);
+        homes_bind(h, &h->configured);
     }
     return OK;
 }

@@ -1,5 +1,6 @@
-/* What a feed must know without the nodes: its cluster, its partner, and the home of each user. A
- * handle; one in each feed. It keeps all this in a synced file (state_file.h).
+/* What a feed must know without the nodes: its cluster, its partner, the revoked certificates, and
+ * the home of each user. A handle; one in each feed. It keeps all this in a synced file
+ * (state_file.h).
  *
  *   the watch    asks each shard which homes have changed, every HOMES_WATCH_MS
  *   a question   asks for one user, if the gate does not know the user or the sender as its home
@@ -21,6 +22,7 @@
 #include "mailhost/cluster/call.h"
 #include "mailhost/copy/state_file.h"
 #include "mailhost/helper/doveadm_command.h"
+#include "proto/revoked.h"
 
 #define HOMES_BUCKETS       32768u
 #define HOMES_WATCH_MS      2000u
@@ -70,6 +72,9 @@ struct homes {
     /* What the cluster has said about the partner (FeedAnswer). */
     char partner[SETTING_ITEM_MAX];
     uint64_t partner_version;
+    struct uuid configured; /* [feed] cluster_id */
+    bool recovered;         /* `clusterctl recover` has replaced that cluster */
+    struct revoked revoked;
     struct state_file file;
     struct home_user *buckets[HOMES_BUCKETS];
     struct list disputed, moving;
@@ -94,9 +99,12 @@ enum status homes_open(struct homes *h, struct error *e);
 void homes_tick(struct homes *h);
 /* After the loop has run out. */
 void homes_deinit(struct homes *h);
-/* A node has answered. The feed belongs to its cluster from now on, if it had none. */
+/* A node has answered. The feed belongs to its cluster from now on: it had none, or `clusterctl
+ * recover` has put this one in the place of its own. */
 void homes_bind(struct homes *h, const struct uuid *cluster);
 void homes_keep_partner(struct homes *h, const char *to, uint64_t version);
+/* True when h->revoked has grown. */
+bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 
 /* NULL: the home is not known. */
 struct home_user *homes_find(const struct homes *h, const char *user);

@@ -1,12 +1,18 @@
 /* The decisions come first. finish() is the one place where the request ends. */
 #include "mailhost/copy/prune.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <xxhash.h>
 
-#define SEEN_WAYS 8u /* slots in which one entry may lie */
+#define SEEN_WAYS  8u /* slots in which one entry may lie */
+#define SEEN_BYTES (2 * PRUNE_SEEN_MAX * sizeof(struct uuid))
+
+enum seen_as { SEEN_DELETED, SEEN_OFFERED };
 
 struct prune_mailbox {
     struct dsync_mailbox box;
@@ -15,44 +21,77 @@ struct prune_mailbox {
 
 /* ---- what runs have named ---- */
 
-static size_t first_way(const struct deletion *d)
+static struct uuid hash_of(const struct deletion *d)
 {
-    return XXH3_64bits(d, sizeof(*d)) % (PRUNE_SEEN_MAX / SEEN_WAYS) * SEEN_WAYS;
+    struct uuid hash;
+    XXH128_canonical_t bytes;
+    XXH128_canonicalFromHash(&bytes, XXH3_128bits(d, sizeof(*d)));
+    memcpy(&hash, &bytes, sizeof(hash));
+    return hash;
 }
 
-static bool was_seen(const struct deletion *slots, const struct deletion *d)
+static size_t first_way(enum seen_as as, const struct deletion *d)
 {
+    return as * PRUNE_SEEN_MAX +
+           XXH3_64bits(d, sizeof(*d)) % (PRUNE_SEEN_MAX / SEEN_WAYS) * SEEN_WAYS;
+}
+
+static bool was_seen(const struct prune_seen *s, enum seen_as as, const struct deletion *d)
+{
+    struct uuid hash = hash_of(d);
     bool found = false;
-    for (size_t first = first_way(d), i = 0; slots != NULL && i < SEEN_WAYS; i++) {
-        found = found || memcmp(&slots[first + i], d, sizeof(*d)) == 0;
+    for (size_t first = first_way(as, d), i = 0; s->slots != NULL && i < SEEN_WAYS; i++) {
+        found = found || uuid_equal(&s->slots[first + i], &hash);
     }
     return found;
 }
 
-static void remember(struct deletion **slots, const struct deletion *d)
+static bool has_slots(struct prune_seen *s)
 {
-    *slots = *slots != NULL ? *slots : calloc(PRUNE_SEEN_MAX, sizeof(**slots));
-    if (*slots != NULL && !was_seen(*slots, d)) {
-        struct deletion *ways = *slots + first_way(d);
-        memmove(ways + 1, ways, (SEEN_WAYS - 1) * sizeof(*ways));
-        ways[0] = *d;
+    s->slots = s->slots != NULL ? s->slots : calloc(1, SEEN_BYTES);
+    return s->slots != NULL;
+}
+
+static void remember(struct prune_seen *s, enum seen_as as, const struct deletion *d)
+{
+    if (!has_slots(s) || was_seen(s, as, d)) {
+        return;
     }
+    size_t first = first_way(as, d);
+    struct uuid *ways = s->slots + first;
+    memmove(ways + 1, ways, (SEEN_WAYS - 1) * sizeof(*ways));
+    ways[0] = hash_of(d);
+    if (s->has_file) { /* if this fails, a restart forgets the entry */
+        (void)!pwrite(s->file, ways, SEEN_WAYS * sizeof(*ways), (off_t)(first * sizeof(*ways)));
+    }
+}
+
+enum status prune_seen_open(struct prune_seen *s, int directory)
+{
+    if (!has_slots(s)) {
+        return STATUS_NO_MEMORY;
+    }
+    s->file = openat(directory, "seen", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    s->has_file = s->file >= 0;
+    return s->has_file && read(s->file, s->slots, SEEN_BYTES) >= 0 ? OK : status_from_errno(errno);
 }
 
 void prune_seen_add(struct prune_seen *s, const struct deletion *d)
 {
-    remember(&s->deleted, d);
+    remember(s, SEEN_DELETED, d);
 }
 
 void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message)
 {
-    remember(&s->offered, message);
+    remember(s, SEEN_OFFERED, message);
 }
 
 void prune_seen_deinit(struct prune_seen *s)
 {
-    free(s->deleted);
-    free(s->offered);
+    if (s->has_file) {
+        close(s->file);
+    }
+    free(s->slots);
 }
 
 /* ---- what may go ---- */
@@ -68,7 +107,8 @@ enum prune_work prune_judge(struct prune_plan *p, const struct prune_seen *seen,
     const Mq__StoreCursor *home = user_record_store(m, p->home),
                           *copy = user_record_store(m, p->copy);
     uint64_t unreadable = home != NULL ? home->damaged : 0; /* the copy may never get these */
-    bool lacks = m->messages > (copy != NULL ? copy->messages : 0) + unreadable &&
+    uint64_t elsewhere = user_record_elsewhere(m, home, copy);
+    bool lacks = m->messages > (copy != NULL ? copy->messages : 0) + unreadable + elsewhere &&
                  (copy == NULL || is_since(copy->missing_ms, p->bounds.gained_ms));
     p->waits |= home != NULL && (lacks || home->in_progress);
     p->waits |= m->held_messages > 0 && (home != NULL || copy != NULL);
@@ -78,13 +118,15 @@ enum prune_work prune_judge(struct prune_plan *p, const struct prune_seen *seen,
     if (home == NULL && m->deleted_ms == 0) { /* UIDVALIDITY is a time in Dovecot */
         struct deletion d = {0};
         memcpy(&d.mailbox, m->guid.data, sizeof(d.mailbox));
-        return m->uidvalidity >= p->home_ms / 1000 && was_seen(seen->deleted, &d) ? PRUNE_UNREPORTED
-                                                                                  : PRUNE_NOTHING;
+        return m->uidvalidity >= p->home_ms / 1000 && was_seen(seen, SEEN_DELETED, &d)
+                   ? PRUNE_UNREPORTED
+                   : PRUNE_NOTHING;
     }
     if (home == NULL) {
         return m->deleted_ms <= p->bounds.deleted_ms ? PRUNE_FOLDER : PRUNE_NOTHING;
     }
-    return home->lead && copy->deleted + copy->sole_messages > 0 ? PRUNE_MESSAGES : PRUNE_NOTHING;
+    return home->lead && copy->deleted + user_record_beyond(m, copy, home) > 0 ? PRUNE_MESSAGES
+                                                                               : PRUNE_NOTHING;
 }
 
 bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
@@ -95,9 +137,9 @@ bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
     }
     struct bytes guid = {m->message->guid.data, m->message->guid.len};
     struct deletion d = {*mailbox, dsync_guid128(guid), m->message->uid};
-    return was_seen(seen->deleted, &d) ||
-           (work == PRUNE_FOLDER && was_seen(seen->offered, &d) &&
-            was_seen(seen->deleted, &(struct deletion){.mailbox = *mailbox}));
+    return was_seen(seen, SEEN_DELETED, &d) ||
+           (work == PRUNE_FOLDER && was_seen(seen, SEEN_OFFERED, &d) &&
+            was_seen(seen, SEEN_DELETED, &(struct deletion){.mailbox = *mailbox}));
 }
 
 /* ---- the steps ---- */

@@ -15,7 +15,9 @@
  * for mail that only the copy has. It goes if a run has named it as expunged, by UID and GUID. The
  * same holds for a folder that is younger than the home. A deleted folder has no expunges. So its
  * message goes if one run has offered the message, and another has named the folder as deleted.
- * After a restart of the gate such a message stays, and counts as stranded. */
+ *
+ * The file `seen` in the state directory keeps what runs have named across a restart. It is not
+ * synced, since forgetting is safe: such a message then stays, and counts as stranded. */
 #ifndef MQ_MAILHOST_COPY_PRUNE_H
 #define MQ_MAILHOST_COPY_PRUNE_H
 
@@ -25,7 +27,7 @@
 #include "mailhost/base/uid_set.h"
 
 #define PRUNE_MAILBOXES_MAX 1000u  /* at a time; the next request finds the others */
-#define PRUNE_SEEN_MAX      65536u /* in each list of prune_seen; new ones replace old ones */
+#define PRUNE_SEEN_MAX      65536u /* in each half of prune_seen; new ones replace old ones */
 
 struct prune_bounds {    /* replicated times; zero: nothing is to be pruned */
     uint64_t deleted_ms; /* deletions that the record had by then go */
@@ -48,9 +50,12 @@ enum prune_work {
 };
 enum prune_step { PRUNE_IDLE, PRUNE_READS, PRUNE_LISTS, PRUNE_MOVES };
 
-struct prune_seen {           /* zeroed at first */
-    struct deletion *deleted; /* messages and folders that runs have named as deleted */
-    struct deletion *offered; /* messages that the home had during a run */
+/* Hashes of what runs have named as deleted, and then of the messages that they have offered. The
+ * file is an image of them. A damaged hash matches nothing, so it needs no checksum. */
+struct prune_seen { /* zeroed at first */
+    struct uuid *slots;
+    bool has_file;
+    int file;
 };
 
 struct prune {
@@ -83,6 +88,9 @@ bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
 void prune_start(struct prune *p, const char *user, const struct prune_plan *plan);
 void prune_moved(struct prune *p);
 
+/* Reads the file, or makes it. directory: borrowed. NO_MEMORY, or the status of an errno; `s` then
+ * works in memory alone. */
+enum status prune_seen_open(struct prune_seen *s, int directory);
 /* Without memory it is forgotten. */
 void prune_seen_add(struct prune_seen *s, const struct deletion *d);
 void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message);

@@ -4,9 +4,19 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/cluster_settings.h"
 #include "mailhost/cluster/user_record.h"
 
 /* ---- progress ---- */
+
+const Mq__Home *repair_order(const Mq__Home *home, const char *third, unsigned to)
+{
+    if (home == NULL || home->repair == REPAIR_NONE) {
+        return home;
+    }
+    bool names_third = home->repair_store[0] != '\0' && strcmp(home->repair_store, third) == 0;
+    return names_third == (to == COPY_THIRD) ? home : NULL;
+}
 
 bool repair_follow(struct repair_progress *p, const Mq__Home *home)
 {
@@ -92,9 +102,13 @@ static bool undeletes(const struct repair_progress *p)
 }
 
 /* The home has deleted the folder, and the copy has given up all that the home had there. */
-static bool has_only_stranded(const Mq__Mailbox *m, const Mq__StoreCursor *copy)
+static bool has_only_stranded(const Mq__Mailbox *m, const char *home, const Mq__StoreCursor *copy)
 {
-    return m->n_stores == 1 && m->messages > 0 && copy->deleted == 0 &&
+    bool left = true;
+    for (size_t i = 0; i < m->n_stores; i++) {
+        left &= strcmp(m->stores[i]->store, home) != 0;
+    }
+    return left && (m->n_stores == 1 ? m->messages : copy->messages) > 0 && copy->deleted == 0 &&
            strcmp(m->name, "INBOX") != 0;
 }
 
@@ -108,7 +122,7 @@ static bool has_work(const struct repair_scan *s, const struct repair_progress *
     }
     if (p->step == REPAIR_FOLDERS) {
         return p->kind != REPAIR_SEED && copy != NULL &&
-               (m->deleted_ms == 0 || has_only_stranded(m, copy)) &&
+               (m->deleted_ms == 0 || has_only_stranded(m, s->home, copy)) &&
                (s->lacks_folders || home == NULL || m->held_messages > 0 ||
                 home->uidnext < copy->uidnext || strcmp(m->name, "INBOX") == 0);
     }

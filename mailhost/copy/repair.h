@@ -42,6 +42,9 @@ struct repair_progress {
     uint64_t gained_ms; /* replicated time; a run has copied what the home had then. 0: none has */
 };
 
+/* An order is for one copy: the one that it names, or else the partner. Returns NULL in place of a
+ * home whose order is for the other one. to: COPY_PARTNER or COPY_THIRD. */
+const Mq__Home *repair_order(const Mq__Home *home, const char *third, unsigned to);
 /* Takes the order of the record. home: may be NULL. true: it is another one than before. */
 bool repair_follow(struct repair_progress *p, const Mq__Home *home);
 /* The same for an order that was read before. */

@@ -20,7 +20,8 @@ struct run {
     struct repair_progress repair;
     uint64_t started_ms;
     /* The answer: */
-    bool began;                     /* the gate has agreed, so the copy may have changed */
+    bool yielded; /* it was ended, or never began, because the run to the partner goes first */
+    bool began;   /* the gate has agreed, so the copy may have changed */
     struct repair_progress reached; /* REPAIR_NONE: the gate did not take part in it */
     bool in_vain;                   /* the home has needed none of the stranded messages */
     enum mail_way way;

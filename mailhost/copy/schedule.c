@@ -71,6 +71,7 @@ static void want_run(struct schedule *s, struct copy_user *u, enum copy_reason w
 void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms)
 {
     u->repeats = 0;
+    u->behind_ms = u->behind_ms != 0 ? u->behind_ms : now_ms;
     if (why == COPY_CHANGED && u->failures > 0) {
         u->rest_until_ms = least(u->rest_until_ms, u->ended_ms + SCHEDULE_PATIENCE_MAIL_MS);
     }
@@ -122,6 +123,7 @@ void schedule_forget(struct copy_user *u)
     list_remove(&u->checks);
     schedule_forget_state(u);
     *u = (struct copy_user){.name = u->name,
+                            .partner = u->partner,
                             .important = u->important,
                             .unreadable = u->unreadable,
                             .state = u->state == COPY_RUNS ? COPY_RUNS : COPY_IDLE};
@@ -181,15 +183,16 @@ struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint6
     enum copy_queue from = next_queue(s, runs_max);
     struct copy_user *u = container_of(list_pop(&s->waiting[from]), struct copy_user, queue);
     bool repairs = u->repair.kind != REPAIR_NONE;
-    *out_run = (struct run){.user = u->name,
-                            .state = &u->dsync,
-                            .unreadable = &u->unreadable,
-                            .must_gain = u->vain_runs >= VAIN_RUNS_MAX,
-                            .lacks_folders = !u->has_folders,
-                            .is_long = from >= COPY_LONG_FIRST,
-                            .probes = !s->apart || u->storage == STORAGE_SAME ||
-                                      (repairs && u->storage != STORAGE_APART),
-                            .started_ms = now_ms};
+    *out_run =
+        (struct run){.user = u->name,
+                     .state = &u->dsync,
+                     .unreadable = u->partner != NULL ? &u->partner->unreadable : &u->unreadable,
+                     .must_gain = u->vain_runs >= VAIN_RUNS_MAX,
+                     .lacks_folders = !u->has_folders,
+                     .is_long = from >= COPY_LONG_FIRST,
+                     .probes = !s->apart || u->storage == STORAGE_SAME ||
+                               (repairs && u->storage != STORAGE_APART),
+                     .started_ms = now_ms};
     if (!undeletes_here(u) && now_ms >= u->repair_ms &&
         (u->verify_ms == 0 || u->repair.step != REPAIR_TIDY)) {
         out_run->repair = u->repair;
@@ -198,6 +201,7 @@ struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint6
         out_run->prune = u->bounds;
     }
     u->state = COPY_RUNS;
+    u->agreed_ms = 0;
     u->again = false;
     u->digest = 0;
     s->runs++;
@@ -213,6 +217,18 @@ void schedule_apart(struct schedule *s, struct copy_user *u)
     }
     u->storage = STORAGE_APART;
     s->apart = true;
+}
+
+/* Two probes of one user would replace each other. A long run would probably have to yield
+ * later. */
+bool schedule_must_yield(const struct copy_user *u, const struct run *r, uint64_t now_ms)
+{
+    const struct copy_user *first = u->partner;
+    if (first == NULL || first->state != COPY_RUNS || u->repair.kind != REPAIR_NONE) {
+        return false;
+    }
+    return r->probes || (first->agreed_ms != 0 && ((r->is_long && !r->began) ||
+                                                   now_ms >= first->agreed_ms + SCHEDULE_YIELD_MS));
 }
 
 /* ---- the end of a run ---- */
@@ -280,6 +296,7 @@ static struct schedule_step copied(struct schedule *s, struct copy_user *u, cons
     u->rest_until_ms = now_ms + least(rest_ms, SCHEDULE_REST_MAX_MS);
     u->failures = 0;
     u->copied_ms = now_ms;
+    u->behind_ms = again || unseen ? r->started_ms : 0;
     u->again = false;
     schedule_check_at(s, u, now_ms + (first ? SCHEDULE_REPORT_MS : SCHEDULE_SETTLE_MS));
     if (again || unseen) {
@@ -345,6 +362,14 @@ struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, con
         return (struct schedule_step){.problem = PROBLEM_ENDS};
     }
     u->storage = r->end == MAIL_END_SAME_STORAGE ? STORAGE_SAME : u->storage;
+    if (r->yielded && r->end >= MAIL_END_FAILED) {
+        if (r->began || r->probes) {
+            schedule_forget_state(u);
+        }
+        u->again = false;
+        wait_until(s, u, now_ms + SCHEDULE_YIELD_MS, now_ms);
+        return (struct schedule_step){0};
+    }
     if (r->end >= MAIL_END_FAILED) {
         return failed(s, u, r, now_ms);
     }
@@ -444,17 +469,17 @@ static void take_mailbox(struct copy_facts *f, const Mq__Mailbox *m, const Mq__Q
     f->held |= m->held_messages > 0 && (home != NULL || copy != NULL);
     /* A damaged message makes the other one the only one. The reader names these. */
     uint64_t home_damaged = home != NULL ? home->damaged : 0;
-    if (home != NULL && home->sole_messages > home_damaged + (copy != NULL ? copy->damaged : 0)) {
+    if (home != NULL &&
+        user_record_beyond(m, home, copy) > home_damaged + (copy != NULL ? copy->damaged : 0)) {
         f->lacks |= is_old(copy != NULL ? copy->missing_ms : home->reported_ms, page);
     }
     if (copy == NULL) {
         return;
     }
     f->surplus |= copy->deleted > 0 || m->deleted_ms != 0;
-    f->strays |=
-        copy->sole_messages > home_damaged || (home == NULL && strcmp(m->name, "INBOX") != 0);
-    f->old_strays |= copy->sole_messages > home_damaged &&
-                     is_old(home != NULL ? home->missing_ms : copy->reported_ms, page);
+    bool strays = user_record_beyond(m, copy, home) > home_damaged;
+    f->strays |= strays || (home == NULL && strcmp(m->name, "INBOX") != 0);
+    f->old_strays |= strays && is_old(home != NULL ? home->missing_ms : copy->reported_ms, page);
     f->diverged |= copy->diverged > 0;
 }
 
@@ -462,7 +487,9 @@ void schedule_take_page(struct copy_facts *f, const Mq__QueryResult *page)
 {
     f->record_ms = f->record_ms != 0 ? f->record_ms : page->applied_ms;
     f->elsewhere |= page->home != NULL && strcmp(page->home->store, f->home) != 0;
-    (void)repair_follow(&f->ordered, page->home);
+    const Mq__Home *order = repair_order(page->home, f->third, f->to);
+    f->held |= order != page->home;
+    (void)repair_follow(&f->ordered, order);
     for (size_t i = 0; i < page->n_mailboxes; i++) {
         take_mailbox(f, page->mailboxes[i], page);
     }
@@ -494,8 +521,8 @@ static bool follow_deletions(struct schedule *s, struct copy_user *u, const stru
         case DELETIONS_LOOKED:
             u->deletions = DELETIONS_DUE;
             u->bounds.gained_ms = f->record_ms;
-            /* A gate that restarts forgets the expunges that runs have named (prune.h). Only a run
-             * without a state names them again. */
+            /* A gate may forget the expunges that runs have named (prune.h). Only a run without
+             * a state names them again. */
             if (f->strays && u->prunes > 0 && u->state != COPY_RUNS) {
                 schedule_forget_state(u);
             }

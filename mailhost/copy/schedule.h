@@ -20,6 +20,10 @@
  * run, and all users have one in turn. Mail that the copy still lacks gets a run that compares
  * everything. If that does not help, the user is named in `status`.
  *
+ * A third store has a schedule of its own. Dovecot locks a mailbox while it copies it, so a slow or
+ * dead link to that store could delay the partner. Therefore a run to the third store yields when
+ * the user's run to the partner has waited SCHEDULE_YIELD_MS for Dovecot. That is no failure.
+ *
  * No run deletes anything. A check finds what the home has deleted, and these steps follow:
  *
  *   LOOKS    A visit begins, and finds that the user has lost nothing more. So the record has all
@@ -45,6 +49,7 @@
 #define SCHEDULE_SETTLE_MS        30000u /* the same, before we believe that it will not */
 #define SCHEDULE_CHECK_MS         200u   /* from one check in turn to the next */
 #define SCHEDULE_HELD_MS          3000u  /* between the checks of a user with held deletions */
+#define SCHEDULE_YIELD_MS         1000u  /* that the third store may keep the partner waiting */
 #define SCHEDULE_LONG_MIN         3u     /* lanes for long runs, if a quarter of all is less */
 #define SCHEDULE_REPEATS_MAX      4u /* in a row: the copy may be unable to take a folder's name */
 #define SCHEDULE_READ_FAILURES    2u /* in a row: a message may be unreadable */
@@ -71,6 +76,8 @@ enum copy_reason { /* the most urgent first */
 
 struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     const char *name; /* borrowed */
+    /* Each user has one of these for each copy. That of the third store points to the other. */
+    const struct copy_user *partner;
     bool has_folders; /* set by the owner: its last visit found all mailboxes of the record */
     bool important;   /* set by the owner */
     /* Runs: */
@@ -82,6 +89,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     unsigned failures;
     unsigned repeats; /* runs since the last change, which only the gate has asked for */
     struct list queue;
+    uint64_t behind_ms;     /* since when a change waits for a good run; 0: none does */
+    uint64_t agreed_ms;     /* set by the owner: when the gate let the last run begin; 0: not yet */
     uint64_t ended_ms;      /* of the last run */
     uint64_t failed_ms;     /* the end of the first of the `failures` */
     uint64_t looked_ms;     /* the start of the last visit that reported all */
@@ -123,11 +132,12 @@ struct schedule {
 
 /* What a check has found in the record. */
 struct copy_facts {
-    const char *home, *copy;        /* stores; borrowed. All else is zero at first */
-    uint64_t began_ms;              /* by our clock */
-    uint64_t record_ms;             /* replicated time of the first page */
-    bool elsewhere;                 /* the record has another home of the user */
-    bool held;                      /* deletions wait for an administrator */
+    const char *home, *copy, *third; /* stores; borrowed */
+    unsigned to;                     /* which one `copy` is. All else is zero at first */
+    uint64_t began_ms;               /* by our clock */
+    uint64_t record_ms;              /* replicated time of the first page */
+    bool elsewhere;                  /* the record has another home of the user */
+    bool held;                      /* deletions wait for an administrator, or for the other copy */
     bool lacks;                     /* the copy has lacked mail for SCHEDULE_SETTLE_MS */
     bool surplus;                   /* it has mail that the home has deleted */
     bool strays, old_strays;        /* it has mail that the home never reported; for so long */
@@ -175,6 +185,8 @@ struct schedule_step schedule_ended(struct schedule *s, struct copy_user *u, con
 struct schedule_step schedule_undeleted(struct schedule *s, struct copy_user *u,
                                         uint64_t ordered_ms, bool done, uint64_t now_ms);
 void schedule_take_page(struct copy_facts *f, const Mq__QueryResult *page);
+/* Must this run to the third store end, or not begin? */
+bool schedule_must_yield(const struct copy_user *u, const struct run *r, uint64_t now_ms);
 /* f: NULL if the record has not answered. */
 struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
                                       const struct copy_facts *f, uint64_t now_ms);

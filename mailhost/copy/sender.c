@@ -257,9 +257,9 @@ static void on_ready(struct connection *connection)
 {
     struct sender *r = container_of(relay_of(connection), struct sender, relay);
     const struct tls_identity *peer = tls_peer(connection->tls);
-    if (strcmp(peer->store, r->config->copy_store) != 0) {
+    if (strcmp(peer->store, r->target->store) != 0) {
         connection_close(connection, STATUS_WRONG_NODE, "%s serves store %s, and not store %s",
-                         peer->name, peer->store, r->config->copy_store);
+                         peer->name, peer->store, r->target->store);
         return;
     }
     connection_set_established(connection, 0);
@@ -291,11 +291,13 @@ static void on_closed(struct connection *connection, enum status why, const char
 /* ---- the owner ---- */
 
 void sender_init(struct sender *r, struct loop *loop, const struct feed_config *config,
-                 struct uplink *uplink, const struct sender_ops *ops)
+                 const struct copy_target *target, struct uplink *uplink,
+                 const struct sender_ops *ops)
 {
     struct dsync *d = &r->relay.dsync;
     r->loop = loop;
     r->config = config;
+    r->target = target;
     r->ops = ops;
     d->opened = on_opened;
     d->data = on_data;

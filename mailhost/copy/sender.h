@@ -42,6 +42,7 @@ struct sender {
     struct relay relay;
     struct loop *loop;
     const struct feed_config *config;
+    const struct copy_target *target;
     const struct sender_ops *ops;
     enum sender_state state;
     uint64_t since_ms; /* of the state */
@@ -52,7 +53,8 @@ struct sender {
 
 /* r is zeroed. All arguments are borrowed. */
 void sender_init(struct sender *r, struct loop *loop, const struct feed_config *config,
-                 struct uplink *uplink, const struct sender_ops *ops);
+                 const struct copy_target *target, struct uplink *uplink,
+                 const struct sender_ops *ops);
 /* CLOSED only. dialled() follows, unless the sender stays CLOSED. */
 void sender_dial(struct sender *r, const struct sockaddr *address, struct tls_context *tls);
 /* READY only. over() may come before this returns. */

@@ -12,8 +12,8 @@ static void next_step(struct stranded *s, enum status status);
 /* Facts about a GUID. A UID is a fact, too: the home has or had the message under it. */
 #define FACT_AT_HOME (UINT64_C(1) << 32) /* it need not go there */
 #define FACT_COPIED  (UINT64_C(2) << 32) /* the copy needs no other message with this GUID */
-#define FACT_DELETED (UINT64_C(3) << 32) /* before this repair */
-#define FACT_LACKS   (UINT64_C(4) << 32) /* the record has it, and the home has no sound one */
+#define FACT_DELETED (UINT64_C(3) << 32) /* value: rank_of() its UID */
+#define FACT_LACKS   (UINT64_C(4) << 32) /* the home has no sound one; value: a rank */
 #define FACT_TEXT    (UINT64_C(5) << 32) /* value: what both stores have read */
 #define FACT_MOVED   (UINT64_C(6) << 32) /* maybe, and no run has followed */
 #define FACT_LISTED  (UINT64_C(7) << 32) /* by Dovecot, in the step STRANDED_HOME */
@@ -44,6 +44,12 @@ static void know(struct stranded *s, struct bytes guid, uint64_t kind, uint32_t 
     s->failed = s->failed != OK ? s->failed : buffer_append(&s->known, &fact, sizeof(fact));
 }
 
+/* knows() returns the lowest value of a fact, and so that of the highest UID. */
+static uint32_t rank_of(uint32_t uid)
+{
+    return UINT32_MAX - uid;
+}
+
 /* A deletion during the repair may be that of the message which has just come home. An earlier one
  * does not count against a live row: the user has moved the message out and back again. */
 static void take_tombstone(struct stranded *s, const Mq__MessageRow *m, struct bytes guid)
@@ -52,7 +58,7 @@ static void take_tombstone(struct stranded *s, const Mq__MessageRow *m, struct b
     if (s->q.deleted_ms != 0 && at_ms >= s->q.deleted_ms) {
         return;
     }
-    know(s, guid, FACT_DELETED, 1);
+    know(s, guid, FACT_DELETED, rank_of(m->message->uid));
     know(s, guid, FACT_GONE + m->message->uid, 1);
     if (at_ms > s->q.gained_ms) {
         know(s, guid, FACT_MOVED, 1);
@@ -77,8 +83,10 @@ static void take_live_row(struct stranded *s, const Mq__MessageRow *m, struct by
     if (!swaps && (copy_damaged || sound)) {
         know(s, guid, FACT_AT_HOME, 1);
     }
-    if (!sound || copy) {
-        know(s, guid, sound ? FACT_COPIED : FACT_LACKS, 1);
+    if (!sound) {
+        know(s, guid, FACT_LACKS, home || m->held ? 1 : rank_of(uid));
+    } else if (copy) {
+        know(s, guid, FACT_COPIED, 1);
     }
     if (copy && text != 0 && !home_damaged) {
         know(s, guid, home ? FACT_TEXT : FACT_SOLE + uid, text);
@@ -155,10 +163,18 @@ static bool has_other_text(const struct stranded *s, uint32_t uid, struct bytes 
     return own != 0 && other != 0 && own != other;
 }
 
+/* A repair with the other copy may have brought the message home under a higher UID. If the user
+ * has deleted it there, the old row does not count. A held or a damaged one always does. */
+static bool is_deleted(const struct stranded *s, struct bytes guid)
+{
+    uint32_t deleted = knows(s, guid, FACT_DELETED), lacks = knows(s, guid, FACT_LACKS);
+    return deleted != 0 && (lacks == 0 || deleted < lacks);
+}
+
 static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
 {
     bool at_copy = !uuid_zero(&s->q.source);
-    bool deleted = knows(s, guid, FACT_DELETED) && !knows(s, guid, FACT_LACKS);
+    bool deleted = is_deleted(s, guid);
     bool known =
         (deleted || knows(s, guid, FACT_AT_HOME) || (at_copy && knows(s, guid, FACT_GONE + uid))) &&
         !knows(s, guid, FACT_DAMAGED + uid);

@@ -88,7 +88,8 @@ static void submit(struct positions *p, struct shard_position *s, bool complete)
     uint64_t age_ms = uv_now(w->loop) - s->clean_ms;
     m.store = (char *)w->config->store;
     m.site = (char *)w->config->site;
-    m.copy = (char *)w->config->copy_store;
+    m.copy = (char *)w->config->copies[COPY_PARTNER].store;
+    m.third = (char *)w->config->copies[COPY_THIRD].store;
     if (complete) {
         m.age_ms = age_ms;
         m.complete_wall_ms = clock_wall_ms(&clock_system) - age_ms;

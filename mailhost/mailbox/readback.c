@@ -76,7 +76,7 @@ static void settle(struct readback *r, struct feed_user *u)
     u->readback.hurries = false;
     if (damaged == 0 && u->loaded) {
         problem_clear(r->world->problems, PROBLEM_DAMAGED, u->name);
-        buffer_deinit(&u->copy.unreadable);
+        buffer_deinit(&u->copy[COPY_PARTNER].unreadable);
     }
     if (damaged + left_over > 0) {
         rest(r, u);
@@ -296,7 +296,7 @@ static void on_read(struct dsync *d)
     for (const struct read_message *x = l->reading.messages; x < l->reading.messages + l->reading.n;
          x++) {
         found |=
-            note_unreadable(&l->user->copy.unreadable,
+            note_unreadable(&l->user->copy[COPY_PARTNER].unreadable,
                             &(struct deletion){.mailbox = l->mailbox, .uid = x->uid}, x->readable);
     }
     if (found) {
@@ -450,7 +450,8 @@ static void serve(struct readback_lane *l, struct feed_user *u)
 
 static void start_lanes(struct readback *r)
 {
-    bool may = r->open && r->world->config->copy_store[0] != '\0' && uplink_ready(r->world->uplink);
+    bool may = r->open && r->world->config->copies[COPY_PARTNER].store[0] != '\0' &&
+               uplink_ready(r->world->uplink);
     for (struct readback_lane *l = r->lanes; may && l < r->lanes + READBACK_LANES; l++) {
         while (l->user == NULL && !list_empty(&r->due)) {
             serve(l, container_of(list_pop(&r->due), struct feed_user, readback.due));

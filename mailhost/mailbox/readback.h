@@ -48,7 +48,7 @@ struct readback_lane {
 struct readback {
     /* Set by the owner before; borrowed. */
     struct visit_world *world;
-    /* u->copy.unreadable has grown. */
+    /* u->copy[COPY_PARTNER].unreadable has grown. */
     void (*found)(struct readback *r, struct feed_user *u);
     void *arg;
     uint64_t messages; /* of the store; the owner keeps it up to date */

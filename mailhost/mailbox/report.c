@@ -187,7 +187,8 @@ static bool place_of(const Mq__Result *r, const struct report_box *box,
         if (!at->in_progress) {
             known = slice->last && at->modseq == box->to_modseq;
             out_place->finished = known;
-            out_place->counted = known && at->leads;
+            out_place->counted = known;
+            out_place->leads = known && at->leads;
             out_place->homeless = known && at->homeless;
             out_place->messages = at->messages;
             out_place->diverged = at->diverged;

@@ -51,7 +51,8 @@ enum status report_encode_deleted(const struct report_box *box, struct buffer *o
 struct report_place {
     bool finished;     /* the whole range is applied */
     uint32_t next_uid; /* else: go on from here; 0 = behind the slice */
-    bool counted;      /* the record follows this store and has so many messages of it */
+    bool counted;      /* the record believes that this store has `messages` */
+    bool leads;        /* the record follows this store */
     bool homeless;     /* the record has no home of the user */
     uint64_t messages;
     uint64_t diverged; /* UIDs under which this store has another message than the record */

@@ -25,7 +25,8 @@ void roster_deinit(struct roster *r)
             list_remove(&u->queue);
             free(u->mailboxes);
             free(u->stuck);
-            copy_user_deinit(&u->copy);
+            copy_user_deinit(&u->copy[COPY_PARTNER]);
+            copy_user_deinit(&u->copy[COPY_THIRD]);
             free(u);
         }
     }
@@ -70,7 +71,8 @@ enum status roster_get(struct roster *r, const char *name, struct feed_user **ou
             return STATUS_NO_MEMORY;
         }
         memcpy(u->name, name, n);
-        u->copy.name = u->name;
+        u->copy[COPY_PARTNER].name = u->copy[COPY_THIRD].name = u->name;
+        u->copy[COPY_THIRD].partner = &u->copy[COPY_PARTNER];
         list_push_back(bucket_of(r, name), &u->link);
         r->users_n++;
     }
@@ -159,11 +161,13 @@ uint64_t roster_digest(const struct feed_user *u)
     return u->loaded ? digest : 0;
 }
 
-bool roster_refilled(const struct feed_mailbox *m, const struct listing_row *row)
+bool roster_miscounts(const struct feed_mailbox *m, const struct listing_row *row)
 {
     const struct pull_cursor *c = &m->cursor;
+    bool refilled = (uint64_t)row->messages + c->uidnext > (uint64_t)m->messages + row->uidnext;
+    bool shrunk = row->messages < m->messages && row->highestmodseq == c->modseq;
     return m->present && !c->in_progress && c->uidvalidity == row->uidvalidity &&
-           (uint64_t)row->messages + c->uidnext > (uint64_t)m->messages + row->uidnext;
+           (refilled || shrunk);
 }
 
 bool roster_differs(const struct feed_mailbox *m, const struct listing_row *row, uint64_t name_hash)
@@ -171,5 +175,5 @@ bool roster_differs(const struct feed_mailbox *m, const struct listing_row *row,
     const struct pull_cursor *c = &m->cursor;
     return !m->present || c->resync || c->in_progress || c->uidvalidity != row->uidvalidity ||
            c->uidnext != row->uidnext || c->modseq != row->highestmodseq ||
-           m->name_hash != name_hash || roster_refilled(m, row);
+           m->name_hash != name_hash || roster_miscounts(m, row);
 }

@@ -122,10 +122,18 @@ struct feed_user {
     /* roster_digest() when the copy had all, before this feed started. 0: not known, or its first
      * visit is over. */
     uint64_t resumes;
-    struct copy_user copy;
+    bool resumes_third; /* the third store had all, too */
+    struct copy_user copy[COPIES];
     struct readback_user readback;
     char name[];
 };
+
+/* A repair is for one of the copies. */
+static inline enum repair feed_user_repair(const struct feed_user *u)
+{
+    enum repair first = u->copy[COPY_PARTNER].repair.kind;
+    return first != REPAIR_NONE ? first : u->copy[COPY_THIRD].repair.kind;
+}
 
 struct roster {
     struct list buckets[ROSTER_BUCKETS];
@@ -148,8 +156,9 @@ void feed_user_unload(struct feed_user *u);
 /* Of the names, subscriptions and numbers of its mailboxes. 0: they are not loaded. */
 uint64_t roster_digest(const struct feed_user *u);
 uint64_t feed_name_hash(const char *name);
-/* Has the mailbox more new messages than new UIDs? Then old messages are back, with old MODSEQs. */
-bool roster_refilled(const struct feed_mailbox *m, const struct listing_row *row);
+/* Has the number of messages changed in a way that MODSEQs do not show? With more new messages than
+ * new UIDs, old ones are back. With fewer under the same HIGHESTMODSEQ, the index was rebuilt. */
+bool roster_miscounts(const struct feed_mailbox *m, const struct listing_row *row);
 /* Would a pull of this mailbox find a change? name: as reports have it. */
 bool roster_differs(const struct feed_mailbox *m, const struct listing_row *row,
                     uint64_t name_hash);

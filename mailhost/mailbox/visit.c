@@ -152,7 +152,7 @@ void visit_add_box(struct visit *v, const struct listing_row *row)
     }
     struct feed_mailbox *m = feed_user_find(v->user, &row->guid);
     bool known = m != NULL && m->present;
-    if (known && roster_refilled(m, row)) {
+    if (known && roster_miscounts(m, row)) {
         m->cursor.resync = true;
     }
     bool counts_on = known && m->cursor.uidvalidity == row->uidvalidity;
@@ -309,7 +309,8 @@ static void look_at_inbox(struct visit *v)
 {
     struct problems *t = v->world->problems;
     /* A copy that has lost its mail must say so. Then the mail is copied again. */
-    bool copy = !v->user->leads && v->world->config->copy_store[0] != '\0';
+    bool copy = (!v->user->leads || v->user->home_elsewhere) &&
+                v->world->config->copies[COPY_PARTNER].store[0] != '\0';
     v->inbox_held = v->world->config->inbox_replaced == INBOX_REPLACED_HOLD && !copy &&
                     visit_maybe_own(v->world, v->user, "INBOX") &&
                     visit_inbox_replaced(v->user, v->boxes, v->boxes_n);
@@ -402,8 +403,10 @@ bool visit_maybe_own(const struct visit_world *world, const struct feed_user *u,
 
 bool visit_box_differs(struct visit *v, const struct visit_box *b)
 {
-    struct listing_row row = {
-        .uidvalidity = b->uidvalidity, .uidnext = b->uidnext, .highestmodseq = b->highestmodseq};
+    struct listing_row row = {.messages = b->messages,
+                              .uidvalidity = b->uidvalidity,
+                              .uidnext = b->uidnext,
+                              .highestmodseq = b->highestmodseq};
     char name[MAILBOX_NAME_MAX + 1];
     const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
     visit_report_name(v, b->name, name);
@@ -591,7 +594,7 @@ static void after_listing(struct visit *v)
 {
     bool succeeded = doveadm_listing_whole(&v->child) && v->listing_status == OK;
     if (v->listings == 1) {
-        v->restores = v->user->copy.repair.kind == REPAIR_RESTORE;
+        v->restores = feed_user_repair(v->user) == REPAIR_RESTORE;
         visit_sort_boxes(v);
         if (v->boxes_n > 0) {
             leave_out_twins(v);

@@ -72,7 +72,7 @@ static enum status build(struct ask *a, struct buffer *out)
         default:
             v->box.lease = v->user->lease.token;
             v->box.home_elsewhere = v->user->home_elsewhere;
-            v->box.reads_back = v->world->config->copy_store[0] != '\0';
+            v->box.reads_back = v->world->config->copies[COPY_PARTNER].store[0] != '\0';
             return report_encode(&v->box, &v->pull.page, &v->slice, out);
     }
 }
@@ -106,6 +106,13 @@ static enum status take_cursor(struct visit *v, const Mq__Cursor *c)
     return s;
 }
 
+static bool differs(const Mq__Mailbox *b, const Mq__StoreCursor *here, const char *copy)
+{
+    const Mq__StoreCursor *there = user_record_store(b, copy);
+    return here != NULL &&
+           (there == NULL || user_record_beyond(b, here, there) > 0 || there->diverged > 0);
+}
+
 static enum status take_mailbox(struct visit *v, const Mq__Mailbox *b, const Mq__Home *home)
 {
     struct uuid guid;
@@ -123,9 +130,8 @@ static enum status take_mailbox(struct visit *v, const Mq__Mailbox *b, const Mq_
         strcmp(home->store, here->store) == 0) {
         m->cursor.resync = true;
     }
-    const Mq__StoreCursor *there = user_record_store(b, v->world->config->copy_store);
-    v->one_sided |=
-        here != NULL && (there == NULL || here->sole_messages > 0 || there->diverged > 0);
+    v->one_sided |= differs(b, here, v->world->config->copies[COPY_PARTNER].store);
+    v->user->resumes_third &= !differs(b, here, v->world->config->copies[COPY_THIRD].store);
     v->query_after = guid;
     return OK;
 }
@@ -155,7 +161,11 @@ static void query_answered(struct visit *v, const Mq__QueryResult *r)
     v->homeless = !cursors && r->home == NULL;
     if (s == OK && !cursors && r->home != NULL) {
         v->user->leads = strcmp(r->home->store, v->world->config->store) == 0;
-        repair_follow(&v->user->copy.repair, v->user->leads ? r->home : NULL);
+        for (unsigned to = 0; to < COPIES; to++) {
+            const char *third = v->world->config->copies[COPY_THIRD].store;
+            repair_follow(&v->user->copy[to].repair,
+                          v->user->leads ? repair_order(r->home, third, to) : NULL);
+        }
     }
     if (s != OK) {
         visit_over(v, VISIT_FAILED, "the cluster's cursors: %s", status_text(s));
@@ -200,7 +210,7 @@ static void applied(struct visit *v, const struct report_place *place)
             deleted_applied(v);
             break;
         default:
-            v->user->leads = place->finished ? place->counted : v->user->leads;
+            v->user->leads = place->finished ? place->leads : v->user->leads;
             v->homeless = place->homeless;
             visit_slice_applied(v, place);
             break;

@@ -90,7 +90,7 @@ static bool fits_a_page(struct visit *v, const struct visit_box *b)
                0 &&
            b->uidnext - b->had_uidnext <= PULL_PAGE_MESSAGES_MAX &&
            (!has_lost(b) ||
-            (b->highestmodseq > m->cursor.modseq && v->user->copy.repair.kind == REPAIR_NONE));
+            (b->highestmodseq > m->cursor.modseq && feed_user_repair(v->user) == REPAIR_NONE));
 }
 
 static bool begin_reports(struct visit *v)
@@ -156,7 +156,7 @@ static bool take_boxes(struct visit *v, struct buffer *answer)
     }
     /* Names need the separator, which a session tells, and the prefix from Dovecot's settings. */
     return v->world->namespaces.hash != 0 && v->world->config->names.separator != '\0' &&
-           v->user->copy.repair.kind == REPAIR_NONE &&
+           feed_user_repair(v->user) == REPAIR_NONE &&
            ask(v, new_names > 0 ? DSYNC_OWN : DSYNC_SUBSCRIBED, NULL);
 }
 

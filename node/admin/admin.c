@@ -5,6 +5,7 @@
 #include "node/admin/assigner.h"
 #include "node/admin/event_watch.h"
 #include "node/admin/operation_watch.h"
+#include "node/admin/steward.h"
 #include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/request/forward.h"
@@ -67,6 +68,7 @@ static bool audited(const Mq__Admin *a)
         case MQ__ADMIN__BODY_USER_REMOVE:
         case MQ__ADMIN__BODY_USER_RENAME:
         case MQ__ADMIN__BODY_CONFIG_SET:
+        case MQ__ADMIN__BODY_REVOKE:
             return true;
         case MQ__ADMIN__BODY_SWITCHOVER:
             return a->switchover->apply;
@@ -124,15 +126,14 @@ static void start(struct request *r, const Mq__Admin *a)
             config_set_start(r, a->config_set);
             break;
         case MQ__ADMIN__BODY_USER_ASSIGN:
-            if (a->user_assign->shard != SHARD_DIRECTORY || to_the_leader(r)) {
-                assign_start(r, a->user_assign);
+        case MQ__ADMIN__BODY_USER_REMOVE:
+        case MQ__ADMIN__BODY_USER_RENAME:
+            if (to_the_leader(r)) {
+                assigner_start(r, a);
             }
             break;
-        case MQ__ADMIN__BODY_USER_REMOVE:
-            user_remove_start(r, a->user_remove);
-            break;
-        case MQ__ADMIN__BODY_USER_RENAME:
-            user_rename_start(r, a->user_rename);
+        case MQ__ADMIN__BODY_REVOKE:
+            steward_revoke(r, a->revoke);
             break;
         default:
             request_refuse(r, STATUS_INVALID, "nothing this version can do");

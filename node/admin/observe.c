@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "node/admin/task.h"
 #include "node/data/cluster_config.h"
 #include "node/data/data_directory.h"
@@ -15,6 +16,7 @@
 #include "node/data/view.h"
 #include "node/net/link.h"
 #include "node/self.h"
+#include "proto/revoked.h"
 
 struct build {
     const struct admin *admin;
@@ -69,7 +71,8 @@ static void see_crowds(const Mq__NodeView *v, struct observed_node *n)
             struct observed_crowd *to = &n->crowds[c->kind];
             to->ended = c->ended;
             to->since_ms = older(c->since_ms, n->said_age_ms);
-            snprintf(to->last, sizeof(to->last), "%s", c->last);
+            snprintf(to->last, sizeof(to->last), "%s",
+                     c->last[0] != '\0' ? c->last : "an address that its log names");
         }
     }
 }
@@ -78,6 +81,13 @@ static void see_crowds(const Mq__NodeView *v, struct observed_node *n)
 static uint64_t left_ms(uint64_t expires_ms, uint64_t wall_ms)
 {
     return expires_ms == 0 ? AGE_UNKNOWN : expires_ms > wall_ms ? expires_ms - wall_ms : 0;
+}
+
+static bool is_revoked(const struct self *self, const struct link *l)
+{
+    uint64_t before_ms =
+        revoked_before_ms(self->revoked->list, self->revoked->n, TLS_NODE, l->to.name);
+    return before_ms > l->issued_ms && before_ms > l->to.issued_ms;
 }
 
 static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
@@ -91,6 +101,7 @@ static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
     n->speaks = now != NULL && (self || link == NULL || link->up);
     n->said_age_ms = age;
     n->stall_age_ms = n->certificate_left_ms = AGE_UNKNOWN;
+    n->revoked = !n->speaks && link != NULL && is_revoked(b->admin->self, link);
     b->words[place] = n->speaks ? now : NULL;
     see_links(b, last, n);
     if (last == NULL) {
@@ -99,7 +110,7 @@ static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
     n->up_ms = last->up_ms;
     n->stall_ms = last->stall_ms;
     n->stall_age_ms = last->stalled ? older(last->stall_age_ms, age) : AGE_UNKNOWN;
-    n->state = last->state <= NODE_EMPTIED ? (enum node_state)last->state : NODE_BOOTSTRAPPING;
+    n->state = last->state <= NODE_RETIRED ? (enum node_state)last->state : NODE_BOOTSTRAPPING;
     snprintf(n->details, sizeof(n->details), "%s", last->details);
     n->disk_free_bytes = last->disk_free_bytes;
     n->disk_total_bytes = last->disk_total_bytes;
@@ -108,6 +119,8 @@ static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
     see_crowds(last, n);
     n->unsealed = last->unsealed;
     n->certificate_left_ms = left_ms(last->certificate_expires_ms, b->o->wall_ms);
+    text_format(n->predecessor, sizeof(n->predecessor), "%s", last->predecessor);
+    text_format(n->successor, sizeof(n->successor), "%s", last->successor);
     n->reload_refused = last->reload_refused;
 }
 

@@ -20,12 +20,14 @@
 #include "node/health/pager.h"
 #include "proto/net/loop.h"
 #include "node/net/certificates.h"
+#include "node/net/greeting.h"
 #include "node/net/link.h"
 #include "node/net/listener.h"
 #include "node/self.h"
 #include "proto/level.h"
 
 #define DISK_MS 2000u
+#define MET_MS  10000u /* a node that runs dials each second */
 
 struct shard_item {
     Mq__ShardView view;
@@ -247,6 +249,24 @@ static void own_pages(struct own *o, const struct pager *p)
     o->view.pager_rank = p->rank;
 }
 
+static enum node_state state_of(const struct own_view *v)
+{
+    static const enum node_state of_past[] = {[PAST_WHOLE] = NODE_RUNNING,
+                                              [PAST_BACK] = NODE_WENT_BACK,
+                                              [PAST_BACK_VOTED] = NODE_WENT_BACK_VOTED,
+                                              [PAST_RETIRED] = NODE_RETIRED};
+    return v->self->stopping             ? NODE_STOPPING
+           : v->self->data->bootstrapped ? of_past[host_past(v->self->host)]
+           : v->bootstrap->replaced      ? NODE_EMPTIED
+                                         : NODE_BOOTSTRAPPING;
+}
+
+static char *met_lately(struct met *m, uint64_t now_ms)
+{
+    m->name[0] = now_ms < m->at_ms + MET_MS ? m->name[0] : '\0';
+    return m->name;
+}
+
 static void fill_node(struct own *o)
 {
     const struct own_view *from = o->from;
@@ -268,10 +288,9 @@ static void fill_node(struct own *o)
     v->incarnation = self->data->incarnation;
     v->certificate_expires_ms = tls_context_identity(self->tls)->expires_ms;
     v->reload_refused = from->certificates->refused;
-    v->state = self->stopping              ? NODE_STOPPING
-               : self->data->bootstrapped  ? NODE_RUNNING
-               : from->bootstrap->replaced ? NODE_EMPTIED
-                                           : NODE_BOOTSTRAPPING;
+    v->state = state_of(from);
+    v->predecessor = met_lately(&self->others->predecessor, o->now_ms);
+    v->successor = met_lately(&self->others->successor, o->now_ms);
     v->layout = self->layout->message->version;
     v->blank_disk = self->data->bootstrapped ? 0 : self->data->disk_id;
     v->details = self->data->bootstrapped ? v->details : from->bootstrap->text;

@@ -10,8 +10,10 @@
 #include "node/data/view.h"
 #include "node/self.h"
 #include "proto/layout_draft.h"
+#include "proto/revoked.h"
 
 #define LOOK_MS 200u
+#define DEAD_MS 10000u
 
 /* Only the leader with the highest term counts, and only if it has our layout. */
 static bool has_role_in(const struct admin *admin, const Mq__NodeView *own,
@@ -37,32 +39,34 @@ static bool has_role_in(const struct admin *admin, const Mq__NodeView *own,
     return leader != NULL && leader->term == term;
 }
 
-/* True when the node has in each shard exactly the role that the layout wants. */
-static bool has_roles(const struct admin *admin, node_id node)
+/* True when the node has in each shard exactly the role that the layout wants. A shard that has
+ * long had no leader holds up only a node that leaves, and whose vote it may still get. */
+static bool has_roles(const struct steward *s, const struct admin *admin, node_id node, bool needed)
 {
     const Mq__Layout *f = admin->self->layout->message;
     Mq__NodeView *own = own_view_new(admin->own_view);
     bool all = own != NULL;
     for (size_t i = 0; all && i < f->n_shards; i++) {
-        all = has_role_in(admin, own, f->shards[i], node);
+        bool dead = s->looked_ms - s->led_ms[f->shards[i]->shard] >= DEAD_MS;
+        all = (dead && !needed) || has_role_in(admin, own, f->shards[i], node);
     }
     mq__node_view__free_unpacked(own, NULL);
     return all;
 }
 
 /* Changes n, and says what has happened. NULL: nothing. */
-static const char *advance(const struct admin *admin, Mq__LayoutNode *n)
+static const char *advance(const struct steward *s, const struct admin *admin, Mq__LayoutNode *n)
 {
     uint64_t age_ms;
     const Mq__NodeView *said = view_find(admin->views, n->node, &age_ms);
     if (n->maintenance == MAINTENANCE_LEAVES) {
-        return has_roles(admin, n->node) ? "has left the cluster" : NULL;
+        return has_roles(s, admin, n->node, said != NULL) ? "has left the cluster" : NULL;
     }
     if (n->joining && n->disk == 0 && said != NULL && said->blank_disk != 0) {
         n->disk = said->blank_disk;
         return "has come with an empty data directory";
     }
-    if (n->joining && n->disk != 0 && has_roles(admin, n->node)) {
+    if (n->joining && n->disk != 0 && has_roles(s, admin, n->node, false)) {
         n->joining = n->replaces = false;
         return "has joined the cluster";
     }
@@ -95,26 +99,69 @@ static void propose(struct steward *s, struct service *service, const Mq__Layout
     }
 }
 
-static bool is_our_turn(const struct admin *admin)
+void steward_revoke(struct request *r, const Mq__Revocation *revocation)
 {
-    const struct self *self = admin->self;
-    const struct layout_node *leader =
-        layout_find_node(self->layout, shards_leader(admin->shards, SHARD_DIRECTORY));
-    return self->bootstrapped && !self->stopping && self->me->role != ROLE_WITNESS &&
-           leader != NULL && (leader == self->me || leader->role == ROLE_WITNESS);
+    const struct self *self = r->service->self;
+    Mq__AdminResult result = MQ__ADMIN_RESULT__INIT;
+    enum status s = revocation->before_ms > clock_wall_ms(&clock_system)
+                        ? STATUS_INVALID
+                        : revoked_add(self->revoked, revocation);
+    if (s != OK && s != STATUS_EXISTS) {
+        request_refuse(r, s,
+                       s == STATUS_FULL ? "the list of revoked certificates is full. What to do: "
+                                          "replace the CA"
+                                        : "that is no name, or a time in the future. What to do: "
+                                          "check the clock of this machine");
+        return;
+    }
+    task_finish(r, MQ__OUTCOME__OUTCOME_APPLIED, OK, "", &result);
+    connection_close_revoked(self->loop);
+}
+
+/* Our list has all entries of the layout, so it can take the place of the layout's. */
+static bool record_revocations(struct steward *s, struct service *service)
+{
+    const Mq__Layout *f = service->self->layout->message;
+    struct revoked *ours = service->self->revoked;
+    for (size_t i = 0; i < ours->n; i++) {
+        const Mq__Revocation *r = ours->list[i];
+        bool news = r->before_ms > revoked_before_ms(f->revoked, f->n_revoked, r->kind, r->name);
+        struct layout_draft *next = news ? layout_draft_new(f) : NULL;
+        if (next != NULL) {
+            text_format(next->reason, sizeof(next->reason), "certificates of %s %s are revoked",
+                        tls_identity_kind_name((enum tls_identity_kind)r->kind), r->name);
+            next->message.revoked = ours->list;
+            next->message.n_revoked = ours->n;
+            propose(s, service, &next->message);
+            free(next);
+            return true;
+        }
+    }
+    return false;
 }
 
 void steward_tick(struct steward *s, struct service *service, uint64_t now_ms)
 {
     const struct admin *admin = service->admin;
-    const Mq__Layout *f = admin->self->layout->message;
-    if (s->proposing || now_ms - s->looked_ms < LOOK_MS || !is_our_turn(admin)) {
+    const struct self *self = admin->self;
+    const Mq__Layout *f = self->layout->message;
+    if (s->proposing || now_ms - s->looked_ms < LOOK_MS || !self->bootstrapped || self->stopping ||
+        self->me->role == ROLE_WITNESS) {
         return;
     }
     s->looked_ms = now_ms;
+    for (shard_id id = 0; id < SHARDS_MAX; id++) {
+        bool fine = s->led_ms[id] == 0 || layout_shard(f, id) == NULL ||
+                    shards_leader(admin->shards, id) != 0;
+        s->led_ms[id] = fine ? now_ms : s->led_ms[id];
+    }
+    if (record_revocations(s, service) ||
+        shards_leader(admin->shards, SHARD_DIRECTORY) != self->me->node) {
+        return;
+    }
     for (size_t i = 0; i < f->n_nodes; i++) {
         Mq__LayoutNode n = *f->nodes[i];
-        const char *news = advance(admin, &n);
+        const char *news = advance(s, admin, &n);
         struct layout_draft *next = news != NULL ? layout_draft_new(f) : NULL;
         if (next != NULL) {
             text_format(next->reason, sizeof(next->reason), "%s %s", n.name, news);

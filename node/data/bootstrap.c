@@ -8,7 +8,9 @@
 
 #include "base/clock.h"
 #include "base/log_line.h"
+#include "node/config.h"
 #include "node/data/data_directory.h"
+#include "node/data/seed.h"
 #include "node/data/shards.h"
 #include "proto/net/loop.h"
 #include "node/self.h"
@@ -43,6 +45,14 @@ void bootstrap_init(struct bootstrap *f, struct self *self, struct shards *shard
     self->data->saved_arg = f;
 }
 
+/* The one node of a recovered cluster awaits no greeting that could tell it of its past. So it
+ * begins only on the disk that had the old cluster, and only while `recover` offers the seeds. */
+static bool has_recovered_before(const struct self *self)
+{
+    return self->layout->message->n_recovered_from > 0 && self->me->joined == 0 &&
+           !(self->data->succeeds && seed_exists(self->config->bootstrap_file, SHARD_DIRECTORY));
+}
+
 static void decide(struct bootstrap *f)
 {
     struct self *self = f->self;
@@ -52,6 +62,9 @@ static void decide(struct bootstrap *f)
     }
     enum bootstrap_verdict v = bootstrap_decide(self->layout, self->me->node, self->data->disk_id,
                                                 f->greetings, text, sizeof(text));
+    if (v == BOOTSTRAP_BEGIN && has_recovered_before(self)) {
+        v = bootstrap_refuse(self->me->name, text, sizeof(text));
+    }
     bool changed = strcmp(text, f->text) != 0;
     memcpy(f->text, text, sizeof(f->text));
     f->replaced = v == BOOTSTRAP_REPLACED;

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/hash.h"
 #include "base/log_line.h"
 
@@ -309,6 +310,61 @@ static enum status raise_incarnation(struct data_directory *d, struct random *ra
     return s == OK ? OK : error_set(e, s, "cannot write %s: %s", path, status_text(s));
 }
 
+static bool is_succeeded(const struct data_directory *d, const Mq__Layout *layout)
+{
+    char path[544], text[80];
+    struct uuid cluster;
+    struct error unused = {0};
+    struct record_file *r = layout != NULL ? malloc(sizeof(*r)) : NULL;
+    snprintf(path, sizeof(path), "%s/identity", d->path);
+    bool is = r != NULL && record_file_read(d->disk, path, r, &unused) == OK &&
+              record_file_find(r, "cluster", 0, text, sizeof(text)) && uuid_parse(text, &cluster) &&
+              layout_succeeds(layout, (ProtobufCBinaryData){sizeof(cluster), cluster.bytes});
+    free(r);
+    return is;
+}
+
+/* The identity goes last: with it, no start takes what is left for a new directory. */
+static enum status put_aside(struct data_directory *d, struct error *e)
+{
+    static const char *const names[] = {"log", "shards", "peers", "incarnation", "identity"};
+    char former[sizeof(d->path) + 32], from[sizeof(former)], to[sizeof(former) + 16];
+    snprintf(former, sizeof(former), "%s/former-%" PRIu64, d->path, clock_wall_ms(&clock_system));
+    enum status s = disk_make_dir(d->disk, former);
+    for (size_t i = 0; s == OK && i < sizeof(names) / sizeof(names[0]); i++) {
+        snprintf(from, sizeof(from), "%s/%s", d->path, names[i]);
+        snprintf(to, sizeof(to), "%s/%s", former, names[i]);
+        s = disk_rename(d->disk, from, to);
+        s = s == OK || s == STATUS_NOT_FOUND
+                ? disk_sync_dir(d->disk, d->path, "data_directory.aside")
+                : s;
+    }
+    if (s != OK) {
+        return error_set(e, s, "cannot move the old data into %s: %s", former, status_text(s));
+    }
+    log_warn("event=data.put_aside message=MQ-DATA-ASIDE directory=%s", former);
+    return make_directories(d, e);
+}
+
+static enum status end_former_life(struct data_directory *d, const struct data_directory_options *o,
+                                   struct error *e)
+{
+    char path[sizeof(d->path) + 16];
+    uint8_t *data = NULL;
+    size_t size;
+    bool succeeded = is_succeeded(d, o->layout);
+    snprintf(path, sizeof(path), "%s/succeeds", d->path);
+    enum status s = succeeded ? disk_replace_file(d->disk, d->path, "succeeds", "", 0,
+                                                  "data_directory.aside", "data_directory.aside")
+                              : OK;
+    if (s != OK) {
+        return error_set(e, s, "cannot write %s: %s", path, status_text(s));
+    }
+    d->succeeds = disk_read_file(d->disk, path, &data, &size) == OK;
+    free(data);
+    return succeeded || o->anew ? put_aside(d, e) : OK;
+}
+
 enum status data_directory_open(struct data_directory *d, const struct data_directory_options *o,
                                 const char **out_message_id, struct error *e)
 {
@@ -330,6 +386,9 @@ enum status data_directory_open(struct data_directory *d, const struct data_dire
         s = read_lock_file(d, e);
     }
     read_machine(d->machine);
+    if (s == OK) {
+        s = end_former_life(d, o, e);
+    }
     if (s == OK) {
         s = load_identity(d, out_message_id, e);
     }

@@ -8,6 +8,8 @@
  *   DATA/peers         first nodes that this node has seen bootstrapped. A node whose disk was
  *                      replaced learns from it that it was bootstrapped before
  *   DATA/layout        the newest nodes and shards (layout_watch.h)
+ *   DATA/succeeds      is empty; see `succeeds` below
+ *   DATA/former-TIME/  the same files of a life that has ended. The operator deletes them
  *   DATA/log/          raft/log            DATA/shards/<id>/  storage
  *
  * Opening blocks and runs before the loop. Each refusal says what to do; docs/messages.md has the
@@ -21,11 +23,13 @@
 #include "base/identity.h"
 #include "base/random.h"
 #include "node/data/record_file.h"
+#include "proto/layout.h"
 
 /* 2: stores have places, sums and positions; 3: feature levels; 4: allowances, authors, sealed
  * logs; 5: users that nobody had to assign, held deletions, stores heard by their own feed only;
- * 6: homes, stores that have different messages under one UID, and users who end */
-#define DATA_FORMAT 6u
+ * 6: homes, stores that have different messages under one UID, and users who end; 7: tags of
+ * entries */
+#define DATA_FORMAT 7u
 
 struct data_save {
     struct job job;
@@ -48,6 +52,7 @@ struct data_directory {
     uint64_t inode;   /* of the lock file */
     uint64_t born_ns; /* when it was born, ns since 1970; 0: this file system doesn't say */
     bool fresh;       /* made by this start */
+    bool succeeds;    /* it has had the data of a cluster that `recover` has replaced */
     /* I1 */
     bool bootstrapped;
     uint64_t disk_id;               /* random, drawn when the directory was made */
@@ -69,6 +74,8 @@ struct data_directory_options {
     struct uuid cluster, bootstrap_id;
     node_id node;
     const char *name;
+    bool anew;                /* what the directory holds goes into DATA/former-TIME/ first */
+    const Mq__Layout *layout; /* the same if this cluster succeeds that of the data; may be NULL */
 };
 
 /* message_id gets the id of the refusal. Errors: LOCKED, WRONG_CLUSTER, WRONG_NODE, WRONG_FORMAT,

@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/disk.h"
 #include "node/config.h"
+#include "proto/revoked.h"
 #include "proto/unpack.h"
 
 static bool name_ok(const char *name)
@@ -80,8 +81,18 @@ enum status layout_check(const Mq__Layout *m, struct error *e)
     if (m->cluster_id.len != 16 || m->bootstrap_id.len != 16 || !name_ok(m->cluster_name)) {
         return error_set(e, STATUS_INVALID, "it has no cluster id, bootstrap id or name");
     }
+    for (size_t i = 0; i < m->n_recovered_from; i++) {
+        if (i >= LAYOUT_RECOVERIES_MAX || m->recovered_from[i].len != 16) {
+            return error_set(e, STATUS_INVALID, "its list of earlier clusters is impossible");
+        }
+    }
     enum status s = check_nodes(m, e);
     bool directory = false;
+    for (size_t i = 0; s == OK && i < m->n_revoked; i++) {
+        if (i >= REVOKED_MAX || !revocation_valid(m->revoked[i])) {
+            s = error_set(e, STATUS_INVALID, "its list of revoked certificates is impossible");
+        }
+    }
     if (s == OK && (m->n_shards == 0 || m->n_shards > SHARDS_MAX)) {
         s = error_set(e, STATUS_INVALID, "it names %zu shards, 1 to %d are possible", m->n_shards,
                       SHARDS_MAX);
@@ -99,24 +110,35 @@ enum status layout_check(const Mq__Layout *m, struct error *e)
                                  : s;
 }
 
-/* True when the name is that of a witness, or of no node and of a former witness. */
-static bool names_witness(const Mq__Layout *m, const char *name)
+/* A replica finds in its log the epoch and the id with which it was born, and refuses others. */
+static bool shard_goes_on(const Mq__Layout *before, const Mq__Layout *m, const Mq__LayoutShard *s)
 {
-    for (size_t i = 0; i < m->n_nodes; i++) {
-        if (strcmp(m->nodes[i]->name, name) == 0) {
-            return m->nodes[i]->role == ROLE_WITNESS;
-        }
+    const Mq__LayoutShard *was = layout_shard(before, s->shard);
+    if (was == NULL) {
+        return s->shard >= before->next_shard;
     }
-    for (size_t i = 0; i < m->n_former_witnesses; i++) {
-        if (strcmp(m->former_witnesses[i], name) == 0) {
-            return true;
+    bool same_members = s->n_members == was->n_members;
+    for (size_t i = 0; i < s->n_members; i++) {
+        const Mq__LayoutMember *is = s->members[i], *old = layout_member(was, is->node);
+        bool same = old != NULL && old->replica == is->replica;
+        if (old != NULL && !same &&
+            layout_node(before, is->node)->joined >= layout_node(m, is->node)->joined) {
+            return false;
         }
+        same_members = same_members && same;
     }
-    return false;
+    return s->epoch_number == was->epoch_number && s->epoch_id == was->epoch_id &&
+           (s->changed || (same_members && !was->changed));
 }
 
-/* The certificate of a witness must never count as that of a data node, which may fetch
- * snapshots. */
+static bool node_goes_on(const Mq__Layout *before, const Mq__LayoutNode *n)
+{
+    const Mq__LayoutNode *was = layout_node(before, n->node);
+    return was == NULL || n->joined > was->joined ||
+           (n->joined == was->joined && strcmp(n->name, was->name) == 0 &&
+            (n->role == ROLE_WITNESS) == (was->role == ROLE_WITNESS));
+}
+
 enum status layout_check_next(const Mq__Layout *before, const Mq__Layout *m, struct error *e)
 {
     if (!binary_equal(before->cluster_id, m->cluster_id) ||
@@ -124,15 +146,26 @@ enum status layout_check_next(const Mq__Layout *before, const Mq__Layout *m, str
         !binary_equal(before->restored_from, m->restored_from) || before->log_key != m->log_key) {
         return error_set(e, STATUS_INVALID, "the layout is that of another cluster");
     }
-    for (size_t i = 0; i < before->n_nodes + before->n_former_witnesses; i++) {
-        const char *name = i < before->n_nodes ? before->nodes[i]->name
-                                               : before->former_witnesses[i - before->n_nodes];
-        if (names_witness(before, name) && !names_witness(m, name)) {
-            return error_set(e, STATUS_INVALID, "%s was a witness. Give the new node another name",
-                             name);
+    enum status s = layout_check(m, e);
+    for (size_t i = 0; s == OK && i < m->n_nodes; i++) {
+        if (!node_goes_on(before, m->nodes[i])) {
+            s = error_set(e, STATUS_INVALID, "node %s would become another one, with its old data",
+                          m->nodes[i]->name);
         }
     }
-    return layout_check(m, e);
+    for (size_t i = 0; s == OK && i < m->n_shards; i++) {
+        if (!shard_goes_on(before, m, m->shards[i])) {
+            s = error_set(e, STATUS_INVALID, "the replicas of shard %s could not go on with it",
+                          m->shards[i]->name);
+        }
+    }
+    for (size_t i = 0; s == OK && i < before->n_revoked; i++) {
+        const Mq__Revocation *r = before->revoked[i];
+        if (revoked_before_ms(m->revoked, m->n_revoked, r->kind, r->name) < r->before_ms) {
+            s = error_set(e, STATUS_INVALID, "a certificate of %s would be good again", r->name);
+        }
+    }
+    return s;
 }
 
 enum status layout_init(struct layout *f, Mq__Layout *m, struct error *e)
@@ -267,7 +300,7 @@ enum status layout_shard_options(const Mq__Layout *m, const Mq__LayoutShard *sha
     return OK;
 }
 
-static enum bootstrap_verdict must_be_replaced(const char *name, char *text, size_t text_size)
+enum bootstrap_verdict bootstrap_refuse(const char *name, char *text, size_t text_size)
 {
     snprintf(text, text_size,
              "this node had data before, and its data directory is empty. What to do: mount the "
@@ -285,10 +318,10 @@ enum bootstrap_verdict bootstrap_decide(const struct layout *f, node_id self, ui
         snprintf(text, text_size, "waiting until the cluster admits it");
         return me->disk == 0      ? BOOTSTRAP_WAIT
                : me->disk == disk ? BOOTSTRAP_BEGIN
-                                  : must_be_replaced(me->name, text, text_size);
+                                  : bootstrap_refuse(me->name, text, text_size);
     }
     if (f->message != NULL && f->message->version != 0) {
-        return must_be_replaced(me->name, text, text_size);
+        return bootstrap_refuse(me->name, text, text_size);
     }
     int used = snprintf(text, text_size, "waiting for the first greeting of");
     uint32_t missing = 0;
@@ -298,7 +331,7 @@ enum bootstrap_verdict bootstrap_decide(const struct layout *f, node_id self, ui
             continue;
         }
         if (g->heard && g->knows_us) {
-            return must_be_replaced(me->name, text, text_size);
+            return bootstrap_refuse(me->name, text, text_size);
         }
         if (!g->heard) {
             missing++;

@@ -66,5 +66,7 @@ enum bootstrap_verdict { BOOTSTRAP_WAIT, BOOTSTRAP_BEGIN, BOOTSTRAP_REPLACED };
 enum bootstrap_verdict bootstrap_decide(const struct layout *f, node_id self, uint64_t disk,
                                         const struct bootstrap_greeting *greetings, char *text,
                                         size_t text_size);
+/* Returns BOOTSTRAP_REPLACED, and writes the advice. */
+enum bootstrap_verdict bootstrap_refuse(const char *name, char *text, size_t text_size);
 
 #endif

@@ -12,11 +12,13 @@
 #include "node/self.h"
 #include "proto/api.pb-c.h"
 #include "proto/seal.h"
+#include "proto/tls.h"
 #include "proto/unpack.h"
 
-#define FILE_NAME     "layout"
-#define LOOK_MS       100u
-#define SAVE_AGAIN_MS 5000u
+#define FILE_NAME       "layout"
+#define LOOK_MS         100u
+#define SAVE_AGAIN_MS   5000u
+#define RETIRED_LOOK_MS 500u
 
 /* ---- the file ---- */
 
@@ -135,7 +137,12 @@ static void put_in_force(struct layout_watch *l, struct layout *next)
     save(l);
     if (me == NULL || me->node != self->me->node ||
         (self->data->bootstrapped && me->joined > self->data->joined)) {
-        self_fail(self, STATUS_WRONG_NODE, "MQ-NODE-REMOVED", LAYOUT_REMOVED_TEXT);
+        if (me != NULL && host_past(self->host) != PAST_WHOLE &&
+            tls_context_identity(self->tls)->issued_ms >= me->issued_ms) {
+            self_begin_anew(self);
+        } else {
+            self_fail(self, STATUS_WRONG_NODE, "MQ-NODE-REMOVED", LAYOUT_REMOVED_TEXT);
+        }
         layout_deinit(next);
         return;
     }
@@ -151,15 +158,23 @@ static void put_in_force(struct layout_watch *l, struct layout *next)
     layout_deinit(&before);
 }
 
-/* Takes m. */
-static void offer(struct layout_watch *l, Mq__Layout *m)
+/* Two operators may each get the next version signed, and the directory takes only one of them. */
+static bool is_rival(const Mq__Layout *now, const Mq__Layout *m)
+{
+    return m->version == now->version && now->signature.len > 0 &&
+           !binary_equal(m->signature, now->signature);
+}
+
+/* Takes m. decided: it comes from the directory. */
+static void offer(struct layout_watch *l, Mq__Layout *m, bool decided)
 {
     const Mq__Layout *now = l->self->layout->message;
     struct layout next;
     struct error e = {0};
-    if (m->version > now->version && !l->self->stopping && !l->self->failed) {
-        if (layout_check_next(now, m, &e) == OK && check_signature(l->self, m, &e) == OK &&
-            layout_init(&next, m, &e) == OK) {
+    bool later = m->version > now->version;
+    if ((later || (decided && is_rival(now, m))) && !l->self->stopping && !l->self->failed) {
+        if ((!later || layout_check_next(now, m, &e) == OK) &&
+            check_signature(l->self, m, &e) == OK && layout_init(&next, m, &e) == OK) {
             put_in_force(l, &next);
             return;
         }
@@ -178,7 +193,7 @@ enum status layout_watch_receive(struct layout_watch *l, struct bytes encoded)
     if (m == NULL) {
         return STATUS_MALFORMED;
     }
-    offer(l, m);
+    offer(l, m, false);
     return OK;
 }
 
@@ -235,10 +250,24 @@ static void look_done(struct job *j)
                   "the directory holds the layout of another cluster");
     } else {
         r->layout = NULL;
-        offer(l, m);
+        offer(l, m, true);
         shards_recorded(l->shards);
     }
     mq__query_result__free_unpacked(r, NULL);
+}
+
+/* `clusterctl recover` replaces the bootstrap file of a node that it has retired. */
+static void look_for_successor(struct layout_watch *l, uint64_t now_ms)
+{
+    struct layout next;
+    struct error unused = {0};
+    l->retired_look_ms = now_ms + RETIRED_LOOK_MS;
+    if (layout_load(l->self->config->bootstrap_file, &next, &unused) == OK) {
+        if (layout_succeeds(next.message, l->self->layout->message->cluster_id)) {
+            self_begin_anew(l->self);
+        }
+        layout_deinit(&next);
+    }
 }
 
 void layout_watch_tick(struct layout_watch *l, uint64_t now_ms)
@@ -246,6 +275,9 @@ void layout_watch_tick(struct layout_watch *l, uint64_t now_ms)
     static const uint8_t query[] = {10 << 3 | 2, 0}; /* mq.Query{layout: {}} */
     struct node_shard *directory = shards_find(l->shards, SHARD_DIRECTORY);
     save(l);
+    if (host_past(l->self->host) == PAST_RETIRED && now_ms >= l->retired_look_ms) {
+        look_for_successor(l, now_ms);
+    }
     if (l->current || l->looking || now_ms - l->looked_ms < LOOK_MS || directory == NULL ||
         l->self->stopping) {
         return;

@@ -26,7 +26,7 @@ struct layout_watch {
     struct shard_submit submit;
     bool looking, submitting;
     bool current; /* the directory has applied nothing since the last look */
-    uint64_t looked_ms;
+    uint64_t retired_look_ms, looked_ms;
     uint64_t refused_version; /* logged once */
     struct job save;
     struct block *unsaved, *saving;

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "node/config.h"
 
@@ -13,18 +14,30 @@ struct seed {
     struct sm_descriptor descriptor;
 };
 
+static void path_of(const char *bootstrap_file, shard_id shard, struct seed *s)
+{
+    const char *slash = strrchr(bootstrap_file, '/');
+    snprintf(s->path, sizeof(s->path), "%.*sshard-%u.seed",
+             slash != NULL ? (int)(slash + 1 - bootstrap_file) : 0, bootstrap_file, shard);
+}
+
+bool seed_exists(const char *bootstrap_file, shard_id shard)
+{
+    struct seed s;
+    path_of(bootstrap_file, shard, &s);
+    return access(s.path, F_OK) == 0;
+}
+
 struct seed *seed_new(const char *bootstrap_file, const Mq__LayoutSeed *m,
                       const struct shard_options *o)
 {
     struct seed *s = calloc(1, sizeof(*s));
-    const char *slash = strrchr(bootstrap_file, '/');
     struct block *configuration;
     if (s == NULL || shard_first_configuration(o, &configuration) != OK) {
         free(s);
         return NULL;
     }
-    snprintf(s->path, sizeof(s->path), "%.*sshard-%u.seed",
-             slash != NULL ? (int)(slash + 1 - bootstrap_file) : 0, bootstrap_file, o->shard);
+    path_of(bootstrap_file, o->shard, s);
     s->descriptor = (struct sm_descriptor){.epoch = o->epoch,
                                            .index = m->index,
                                            .term = m->term,

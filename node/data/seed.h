@@ -12,6 +12,7 @@ struct seed;
 struct seed *seed_new(const char *bootstrap_file, const Mq__LayoutSeed *m,
                       const struct shard_options *o);
 void seed_free(struct seed *s);
+bool seed_exists(const char *bootstrap_file, shard_id shard);
 /* Makes a durable environment of it. Blocks. Errors: CORRUPT, or a failure of the disk or the
  * install. */
 enum status seed_install(const struct seed *s, const struct state_machine *m,

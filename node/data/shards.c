@@ -83,8 +83,7 @@ node_id shards_leader(const struct shards *s, shard_id id)
     bool here = id < SHARDS_MAX && s->by_id[id].shard != NULL;
     node_id leader = here ? s->by_id[id].leader : leader_elsewhere(s, id);
     const struct layout_node *node = layout_find_node(s->self->layout, leader);
-    bool witness = node != NULL && node->role == ROLE_WITNESS;
-    return witness && id != SHARD_DIRECTORY ? 0 : leader;
+    return node != NULL && node->role == ROLE_WITNESS ? 0 : leader;
 }
 
 /* ---- adding ---- */

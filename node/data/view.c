@@ -4,9 +4,12 @@
 #include <string.h>
 
 #include "proto/net/loop.h"
+#include "node/data/layout.h"
 #include "node/self.h"
 #include "proto/unknown.h"
 #include "proto/unpack.h"
+
+#define VERSION_BYTES_MAX 11u
 
 void views_init(struct views *v, struct self *self)
 {
@@ -21,6 +24,17 @@ void views_deinit(struct views *v)
     }
 }
 
+/* A thief must not write the advice that an operator reads. A version has only digits and dots. */
+static void keep_numbers(Mq__NodeView *view)
+{
+    char *version = view->version, none[] = "";
+    size_t size = strlen(version);
+    view->version =
+        size <= VERSION_BYTES_MAX && strspn(version, "0123456789.") == size ? none : version;
+    unknown_texts_clear(&view->base);
+    view->version = version;
+}
+
 enum status view_receive(struct views *v, node_id from, struct bytes payload)
 {
     Mq__NodeView *view = payload.size > 0
@@ -30,6 +44,10 @@ enum status view_receive(struct views *v, node_id from, struct bytes payload)
         view->n_hears > NODES_MAX || !unknown_fields_ok(&view->base)) {
         mq__node_view__free_unpacked(view, NULL);
         return STATUS_MALFORMED;
+    }
+    const struct layout_node *sender = layout_find_node(v->self->layout, from);
+    if (sender == NULL || sender->role == ROLE_WITNESS) {
+        keep_numbers(view);
     }
     mq__node_view__free_unpacked(v->peers[from].view, NULL);
     v->peers[from].view = view;

@@ -11,6 +11,92 @@ static void emptied(const struct observed_node *n, struct findings *f)
                  n->name);
 }
 
+static void went_back(const struct observed_node *n, struct findings *f)
+{
+    struct sentence s;
+    bool voted = n->state == NODE_WENT_BACK_VOTED;
+    struct finding *at =
+        findings_add(f, FINDING_WENT_BACK, voted ? SEVERITY_RED : SEVERITY_ORANGE, n->name);
+    finding_text(at, &s);
+    sentence_add(&s,
+                 "%s has gone back to an older state, such as a snapshot of its machine, and no "
+                 "longer votes%s",
+                 n->name,
+                 voted ? ". It has voted before that was noticed, so acknowledged changes of the "
+                         "record may be lost"
+                       : "");
+    finding_next(at, &s);
+    sentence_add(&s, "clusterctl member replace %s --confirm %s --reason 'went back'", n->name,
+                 n->name);
+    if (voted && n->role != ROLE_WITNESS) { /* a thief must not lead anybody there */
+        sentence_add(&s, ". If a shard takes no writes: clusterctl recover");
+    }
+}
+
+static void revoked(const struct observed_node *n, struct findings *f)
+{
+    struct sentence s;
+    struct finding *at = findings_add(f, FINDING_REVOKED, SEVERITY_YELLOW, n->name);
+    finding_text(at, &s);
+    sentence_add(&s, "a certificate of %s is revoked, and it has shown no newer one", n->name);
+    finding_next(at, &s);
+    sentence_add(&s, "clusterctl member replace %s --ca DIR", n->name);
+}
+
+static void superseded(const struct observed_node *n, struct findings *f)
+{
+    struct sentence s;
+    bool exists = n->successor[0] != '\0';
+    struct finding *at = findings_add(f, FINDING_SUPERSEDED, SEVERITY_RED, n->successor);
+    finding_text(at, &s);
+    if (exists) {
+        sentence_add(&s,
+                     "clusterctl recover has replaced this cluster by a new one on %s. Mail "
+                     "that reaches a host of this cluster stays there",
+                     n->successor);
+    } else {
+        sentence_add(&s,
+                     "clusterctl recover has taken the logs of %s, which takes no part in this "
+                     "cluster any more",
+                     n->name);
+    }
+    finding_next(at, &s);
+    sentence_add(&s, exists ? "stop the mail servers and the nodes of this cluster. Bring each "
+                              "node into the new one with clusterctl member add there"
+                            : "if that command has not ended well, run it again");
+}
+
+static void old_cluster(const struct observed_node *n, struct findings *f)
+{
+    struct sentence s;
+    struct finding *at = findings_add(f, FINDING_OLD_CLUSTER, SEVERITY_RED, "");
+    finding_text(at, &s);
+    sentence_add(&s,
+                 "%s of the cluster from before clusterctl recover runs again. The mail hosts "
+                 "of its site may serve users whose home is here now",
+                 n->predecessor);
+    finding_next(at, &s);
+    sentence_add(&s,
+                 "stop Postfix and Dovecot there, and mailquorumd on %s. Then: clusterctl "
+                 "member add %s",
+                 n->predecessor, n->predecessor);
+}
+
+/* Many nodes may see the same, and one finding says it. */
+static void other_clusters(const struct observation *o, struct findings *f)
+{
+    for (const struct observed_node *n = o->nodes; n < o->nodes + o->nodes_n; n++) {
+        bool retired = n->state == NODE_RETIRED && n->role != ROLE_WITNESS;
+        if (n->speaks && (n->successor[0] != '\0' || retired) &&
+            !findings_have(f, FINDING_SUPERSEDED)) {
+            superseded(n, f);
+        }
+        if (n->speaks && n->predecessor[0] != '\0' && !findings_have(f, FINDING_OLD_CLUSTER)) {
+            old_cluster(n, f);
+        }
+    }
+}
+
 static void changing(const struct observed_node *n, struct findings *f)
 {
     struct sentence s;
@@ -80,6 +166,10 @@ void changes_judge(const struct observation *o, struct findings *f)
         const struct observed_node *n = &o->nodes[i];
         if (n->speaks && n->state == NODE_EMPTIED) {
             emptied(n, f);
+        } else if (n->speaks && (n->state == NODE_WENT_BACK || n->state == NODE_WENT_BACK_VOTED)) {
+            went_back(n, f);
+        } else if (n->revoked && n->maintenance != MAINTENANCE_LEAVES) {
+            revoked(n, f);
         } else if (n->joining || n->maintenance == MAINTENANCE_LEAVES) {
             changing(n, f);
         } else if (n->maintenance == MAINTENANCE_DRAINED ||
@@ -88,4 +178,5 @@ void changes_judge(const struct observation *o, struct findings *f)
         }
     }
     fallen(o, f);
+    other_clusters(o, f);
 }

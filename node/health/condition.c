@@ -35,7 +35,7 @@ static void reload(const struct observed_node *n, struct findings *f)
     struct finding *at = findings_add(f, FINDING_CERT_RELOAD, SEVERITY_ORANGE, n->name);
     finding_text(at, &s);
     sentence_add(&s,
-                 "%s could not reload its certificates or its list of revoked ones, and still uses "
+                 "%s could not reload its certificates, and still uses "
                  "the old ones",
                  n->name);
     finding_next(at, &s);
@@ -58,8 +58,10 @@ static void certificate(const struct observed_node *n, struct findings *f)
     sentence_add(&s, "the certificate of %s expires in %s", n->name,
                  span_format(n->certificate_left_ms, span));
     finding_next(at, &s);
-    sentence_add(&s, "clusterctl cert issue node %s, install the certificate there, then kill -HUP",
-                 n->name);
+    sentence_add(
+        &s,
+        "clusterctl cert renew, install the certificate on %s, then systemctl reload mailquorumd",
+        n->name);
 }
 
 static bool ends_sooner(const struct observed_feed *a, const struct observed_feed *b)
@@ -98,17 +100,16 @@ static void feeds_certificates(const struct observation *o, struct findings *f)
     }
     finding_next(at, &s);
     sentence_add(&s,
-                 "clusterctl cert issue host %s --site %s --store %s, install the certificate "
-                 "there, then systemctl reload mailfeed",
-                 text_word(first->host, "HOST"), text_word(first->site, "SITE"),
-                 text_word(first->store, "STORE"));
+                 "clusterctl cert renew, install the certificate on %s, then systemctl reload "
+                 "mailfeed",
+                 text_word(first->host, "HOST"));
 }
 
 static void node_state(const struct observed_node *n, struct findings *f)
 {
     char span[SPAN_TEXT_SIZE];
     struct sentence s;
-    if (n->state != NODE_RUNNING && n->state != NODE_EMPTIED && !n->joining) {
+    if (n->state != NODE_RUNNING && n->state < NODE_EMPTIED && !n->joining) {
         struct finding *at = findings_add(f, FINDING_NODE_STATE, SEVERITY_YELLOW, n->name);
         finding_text(at, &s);
         sentence_add(&s, "%s: ", n->name);
@@ -269,7 +270,7 @@ static void judge_states(const struct observation *o, unsigned place, struct fin
             shard = o->shards[i].name;
         }
     }
-    if (worst == NULL) {
+    if (worst == NULL || o->nodes[place].state >= NODE_WENT_BACK) {
         return;
     }
     bool amnesia = worst->state == SHARD_AMNESIA;

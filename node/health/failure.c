@@ -13,7 +13,8 @@ static bool gone(const struct observation *o, unsigned i)
 /* Gone, although no operator expects that (changes.c). */
 static bool missed(const struct observation *o, unsigned i)
 {
-    return gone(o, i) && !o->nodes[i].joining && o->nodes[i].maintenance < MAINTENANCE_SUSPENDED;
+    return gone(o, i) && !o->nodes[i].joining && !o->nodes[i].revoked &&
+           o->nodes[i].maintenance < MAINTENANCE_SUSPENDED;
 }
 
 /* ---- no majority ---- */
@@ -73,7 +74,7 @@ static void no_quorum(const struct observation *o, struct findings *f)
     if (!o->bootstrapped || majority) {
         sentence_add(&s, "; %s", o->note);
     }
-    if (!o->bootstrapped) {
+    if (!o->bootstrapped || o->nodes[o->self].successor[0] != '\0') {
         return;
     }
     finding_next(at, &s);
@@ -84,9 +85,9 @@ static void no_quorum(const struct observation *o, struct findings *f)
     }
     sentence_add(&s, "bring back ANY %u of ", votes.all / 2 + 1 - votes.heard);
     missing_list(o, &s);
-    sentence_add(
-        &s,
-        ", or repair the network to them. The cluster then heals by itself, and nothing is lost");
+    sentence_add(&s,
+                 ", or repair the network to them. The cluster then heals by itself, and nothing "
+                 "is lost. If they are lost for good: clusterctl recover");
     finding_avoid(at, &s);
     sentence_add(&s, "remove, copy or restore a data directory");
 }

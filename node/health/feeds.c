@@ -229,6 +229,24 @@ static void forgotten(const Mq__StatusView *v, const struct mail_sum *x, struct 
                 text_word(x->store, "STORE"));
 }
 
+/* With three stores, MAIL_ONCE stays away while any two of them have the mail. */
+static void behind(const Mq__StatusView *v, const char *store, struct findings *f)
+{
+    char name[TEXT_NAME_SIZE], span[SPAN_TEXT_SIZE];
+    struct copy_lag lag = mail_sums_lag(v, store);
+    if (lag.ms <= v->delay_max_ms) {
+        return;
+    }
+    struct finding *at = findings_add(f, FINDING_COPY_BEHIND, SEVERITY_YELLOW, store);
+    at->since_ms = lag.ms;
+    text_format(at->text, sizeof(at->text), "store %s is %s behind: the changes of %s wait for it",
+                text_name(store, name), span_format(lag.ms, span),
+                COUNT(lag.users, "user", "users"));
+    text_format(at->next, sizeof(at->next),
+                "clusterctl feed list shows whether its feed runs. After a first copy or an "
+                "outage it catches up by itself");
+}
+
 void feeds_judge(Mq__StatusView *v, const struct mail_sums *sums, struct findings *f)
 {
     for (size_t i = 0; i < v->n_feeds; i++) {
@@ -244,6 +262,9 @@ void feeds_judge(Mq__StatusView *v, const struct mail_sums *sums, struct finding
             sweeps(&j, feed->status);
             window(&j, feed->status);
             problems(&j, feed->status);
+        }
+        if (record_feed(v, feed->status->store) == feed) {
+            behind(v, feed->status->store, f);
         }
     }
     for (unsigned i = 0; i < sums->stores_n; i++) {

@@ -17,6 +17,9 @@
 enum finding_kind {
     FINDING_TWO_LEADERS,    /* of one term: must never be */
     FINDING_DIVERGENCE,     /* replicas differ at one index */
+    FINDING_SUPERSEDED,     /* `recover` has put another cluster in the place of this one */
+    FINDING_OLD_CLUSTER,    /* the cluster from before `recover` lives */
+    FINDING_WENT_BACK,      /* a node has gone back to an older state */
     FINDING_NO_QUORUM,      /* the observer has no majority: nothing it says is confirmed */
     FINDING_SITE_DOWN,      /* no node of it is heard by anybody who is heard */
     FINDING_WITNESS_DOWN,   /* the same, of a site of witnesses */
@@ -25,6 +28,7 @@ enum finding_kind {
     FINDING_SOLE_SITE,      /* a site has entries that the others could not go on without */
     FINDING_WRITES_REFUSED, /* only one site would have them, and the cluster is not to go on so */
     FINDING_DISK_EMPTY,     /* a node has lost its data directory */
+    FINDING_REVOKED,        /* the certificate of a node */
     FINDING_NODE_FROZEN,    /* connections are taken, nothing answers */
     FINDING_NODE_DOWN,
     FINDING_MEMBER_CHANGE,
@@ -46,7 +50,7 @@ enum finding_kind {
     FINDING_SLOW_DISK,
     FINDING_CROWDED, /* a node ends connections because it has no room for them */
     FINDING_LAG,
-    FINDING_CERT_RELOAD, /* a node could not reload its certificates or the list of revoked ones */
+    FINDING_CERT_RELOAD, /* a node could not reload its certificates */
     FINDING_CERT_EXPIRES,
     FINDING_CLOCK_OFFSET,
     FINDING_FLAPPING,     /* a link that comes and goes */
@@ -62,6 +66,7 @@ enum finding_kind {
     FINDING_FEED_WINDOW,
     FINDING_FEED_PROBLEM,  /* a feed reports it; the id comes from proto/words.h */
     FINDING_FEED_PROBLEMS, /* a feed has more problems than are named */
+    FINDING_COPY_BEHIND,   /* one of three stores */
     FINDING_MAIL_ONCE,
     FINDING_MAIL_UNKNOWN,
     FINDING_HOME_DOWN,

@@ -51,9 +51,9 @@ static enum standing standing(const struct observation *o, const struct observed
     }
 }
 
-static bool keeps_state(const struct observation *o, const struct observed_shard *s, unsigned place)
+static bool keeps_state(const struct observation *o, unsigned place)
 {
-    return o->nodes[place].role == ROLE_DATA || s->shard == SHARD_DIRECTORY;
+    return o->nodes[place].role == ROLE_DATA;
 }
 
 static unsigned count(const struct observation *o, const struct observed_shard *s, unsigned wanted,
@@ -62,7 +62,7 @@ static unsigned count(const struct observation *o, const struct observed_shard *
     unsigned n = 0;
     for (unsigned i = 0; i < s->replicas_n; i++) {
         const struct observed_replica *r = &s->replicas[i];
-        n += (standing(o, r) & wanted) != 0 && (!state_only || keeps_state(o, s, r->place)) ? 1 : 0;
+        n += (standing(o, r) & wanted) != 0 && (!state_only || keeps_state(o, r->place)) ? 1 : 0;
     }
     return n;
 }
@@ -76,7 +76,7 @@ static void list(const struct observation *o, const struct observed_shard *s, un
          i = observation_next_node(o, o->nodes[i].node)) {
         const struct observed_replica *r = observation_replica(s, (unsigned)i);
         if (r != NULL && (standing(o, r) & wanted) != 0 &&
-            (!state_only || keeps_state(o, s, (unsigned)i))) {
+            (!state_only || keeps_state(o, (unsigned)i))) {
             name_list_add(&l, o->nodes[i].name);
         }
     }
@@ -115,7 +115,7 @@ static bool source(const struct observation *o, const struct observed_shard *s)
     for (unsigned i = 0; i < s->replicas_n; i++) {
         const struct observed_replica *r = &s->replicas[i];
         enum standing its = standing(o, r);
-        if (keeps_state(o, s, r->place) &&
+        if (keeps_state(o, r->place) &&
             (its == STANDING_OPENS || (its == STANDING_GOOD && holders_reaches(s, r, first)))) {
             return true;
         }
@@ -196,7 +196,8 @@ static void lost_next(const struct observation *o, const struct observed_shard *
     } else if (count(o, s, STANDING_OUTDATED, false) > 0) {
         upgrade_next(o, s, t);
     } else if (down + count(o, s, STANDING_WAITS, false) < needed) {
-        sentence_add(t, "keep every disk and ask for help with the logs: the replicas on ");
+        sentence_add(
+            t, "keep every disk, and run clusterctl recover on a data node: the replicas on ");
         list(o, s, STANDING_SILENCED, false, t);
         sentence_add(t, " may not vote again");
     } else if (fetch && !source(o, s) && count(o, s, STANDING_DOWN, true) > 0) {
@@ -260,7 +261,8 @@ static void margin(const struct observation *o, const struct group *g, bool any,
         sentence_add(&t, "wait until these replicas are in order: ");
         list(o, g->first, STANDING_WAITS, false, &t);
     } else if (good == voters) {
-        sentence_add(&t, "repair the links between its voters");
+        sentence_add(&t, voters < 3 ? "add nodes until three vote: clusterctl member add"
+                                    : "repair the links between its voters");
     } else {
         sentence_add(&t,
                      "run clusterctl member replace for these nodes, which may not vote again: ");

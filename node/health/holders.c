@@ -19,9 +19,6 @@ uint64_t holders_first(const struct observation *o, const struct observed_shard 
                        const bool *gone)
 {
     uint64_t first = 0;
-    if (s->shard == SHARD_DIRECTORY) {
-        return 0; /* its witnesses keep the state, too */
-    }
     for (unsigned i = 0; i < s->replicas_n; i++) {
         const struct observed_replica *r = &s->replicas[i];
         if (!gone[i] && role_of(o, s, i) == ROLE_WITNESS && observation_voter_good(o, r) &&

@@ -63,7 +63,8 @@ static void uncounted(const Mq__StatusView *v, const struct mail_sums *sums, str
     finding_text(f, &s);
     sentence_add(&s, sums->whole ? "no mail is recorded yet"
                      : !feeds    ? "no mail host reports now"
-                                 : "it is not known now how much mail exists at one site only");
+                                 : "it is not known now how much mail is held, or exists at one "
+                                   "site only");
     if (sums->whole || !feeds) {
         finding_next(f, &s);
         sentence_add(&s, "install mailfeed on your mail hosts, and give each user a shard");

@@ -10,10 +10,21 @@
 #include "proto/net/connection.h"
 #include "node/self.h"
 
-static enum status read_list(struct certificates *c, struct error *e)
+static bool add_those_of_layout(struct certificates *c)
 {
-    const char *file = c->self->config->revoked;
-    return file[0] != '\0' ? revoked_read(file, &c->revoked, e) : OK;
+    const Mq__Layout *m = c->self->layout->message;
+    bool more = false;
+    for (size_t i = 0; i < m->n_revoked; i++) {
+        more |= revoked_add(&c->revoked, m->revoked[i]) == OK;
+    }
+    return more;
+}
+
+void certificates_follow(struct certificates *c)
+{
+    if (add_those_of_layout(c)) {
+        connection_close_revoked(c->self->loop);
+    }
 }
 
 static enum status read_own(struct certificates *c, struct tls_context **out_tls, struct error *e,
@@ -36,6 +47,14 @@ static enum status read_own(struct certificates *c, struct tls_context **out_tls
                       config->certificate, tls_identity_kind_name(own->kind), own->name,
                       config->name);
     }
+    if (s == OK && tls_identity_is_witness(own) != (c->self->me->role == ROLE_WITNESS)) {
+        *out_id = "MQ-TLS-NAME";
+        s = error_set(
+            e, STATUS_WRONG_NODE,
+            "certificate %s has the wrong role. What to do: clusterctl cert issue node %s%s",
+            config->certificate, config->name,
+            tls_identity_is_witness(own) ? "" : " --role witness");
+    }
     if (s != OK) {
         tls_context_free(fresh);
         return s;
@@ -48,9 +67,8 @@ enum status certificates_open(struct certificates *c, struct self *self, struct 
                               const char **out_id)
 {
     c->self = self;
-    *out_id = "MQ-TLS-FILES";
-    enum status s = read_list(c, e);
-    return s == OK ? read_own(c, &c->self->tls, e, out_id) : s;
+    (void)add_those_of_layout(c);
+    return read_own(c, &c->self->tls, e, out_id);
 }
 
 void certificates_close(struct certificates *c)
@@ -58,12 +76,10 @@ void certificates_close(struct certificates *c)
     for (unsigned i = 0; i < CERTIFICATES_OLD_MAX; i++) {
         tls_context_free(c->old[i]);
     }
-    revoked_deinit(&c->revoked);
 }
 
 /* ---- again ---- */
 
-/* The open connections of revoked certificates are closed, too. */
 static void keep_old(struct certificates *c, struct tls_context *old)
 {
     struct tls_context **slot = &c->old[c->reloads++ % CERTIFICATES_OLD_MAX];
@@ -80,26 +96,15 @@ static void keep_old(struct certificates *c, struct tls_context *old)
     *slot = old;
 }
 
-static void refused(struct certificates *c, const char *id, const struct error *e)
-{
-    c->refused = true;
-    log_error("event=tls.reload_refused message=%s text=\"%s\"", id, e->text);
-}
-
 void certificates_reload(struct certificates *c)
 {
     struct tls_context *fresh;
     struct error e = {0};
     const char *id;
     c->refused = false;
-    if (read_list(c, &e) == OK) {
-        connection_close_revoked(c->self->loop);
-        log_info("event=tls.revoked_read certificates=%u", c->revoked.n);
-    } else {
-        refused(c, "MQ-TLS-FILES", &e);
-    }
     if (read_own(c, &fresh, &e, &id) != OK) {
-        refused(c, id, &e);
+        c->refused = true;
+        log_error("event=tls.reload_refused message=%s text=\"%s\"", id, e.text);
         return;
     }
     keep_old(c, c->self->tls);

@@ -1,7 +1,6 @@
 /* The node's certificates, and the list of those that are revoked.
  *
- * SIGHUP reads both again, each for itself: the list first, so that a certificate can be revoked
- * whatever became of the node's own files. Connections stay with the certificates that they began
+ * SIGHUP reads the certificates again. Connections stay with the certificates that they began
  * with. After CERTIFICATES_OLD_MAX reloads they are closed, and the other side connects again.
  * What cannot be read leaves the one before in use, and is a finding of status until a reload
  * succeeds. */
@@ -21,13 +20,15 @@ struct certificates {
     struct revoked revoked;
     struct tls_context *old[CERTIFICATES_OLD_MAX]; /* a ring */
     unsigned reloads;
-    bool refused; /* the last reload, or a part of it */
+    bool refused; /* the last reload */
 };
 
 /* Sets self->tls. out_id: the message of a refusal. Errors: WRONG_NODE, and those of
- * tls_context_new(), tls_context_revoke() and revoked_read(). */
+ * tls_context_new() and tls_context_revoke(). */
 enum status certificates_open(struct certificates *c, struct self *self, struct error *e,
                               const char **out_id);
+/* After a new layout: closes the connections of the certificates that it revokes. */
+void certificates_follow(struct certificates *c);
 void certificates_reload(struct certificates *c);
 /* self->tls stays. Zeroed memory is fine. */
 void certificates_close(struct certificates *c);

@@ -7,52 +7,24 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/must.h"
 #include "node/config.h"
 #include "node/data/data_directory.h"
 #include "node/data/layout.h"
+#include "node/data/layout_watch.h"
 #include "node/self.h"
+#include "proto/layout_draft.h"
 #include "proto/peer.pb-c.h"
 
-struct positions {
-    Mq__PeerPosition items[SHARDS_MAX];
-    Mq__PeerPosition *pointers[SHARDS_MAX];
-    size_t n;
-    uint64_t now_ms;
-};
-
-static void add_position(void *arg, struct shard *s)
-{
-    struct positions *p = arg;
-    struct shard_view v;
-    if (p->n >= SHARDS_MAX) {
-        return;
-    }
-    shard_get_view(s, p->now_ms, &v);
-    Mq__PeerPosition *item = &p->items[p->n];
-    mq__peer_position__init(item);
-    item->shard = v.shard;
-    item->epoch_number = v.epoch.number;
-    item->epoch_id = v.epoch.id;
-    item->replica = v.replica;
-    item->term = v.term;
-    item->last_index = v.last_index;
-    item->amnesia = v.state == SHARD_AMNESIA;
-    p->pointers[p->n] = item;
-    p->n++;
-}
+#define NEWCOMER_SLACK_MS 600000u /* certificates are backdated, and clocks differ */
 
 enum status greeting_send(const struct self *self, struct connection *c, node_id to,
                           enum channel channel)
 {
-    struct positions *positions = calloc(1, sizeof(*positions));
+    const struct block *layout = self->layout->encoded;
+    bool changed = self->bootstrapped && self->layout->message->version != 0;
     Mq__PeerHello hello = MQ__PEER_HELLO__INIT;
-    if (positions == NULL) {
-        return STATUS_NO_MEMORY;
-    }
-    positions->now_ms = clock_monotonic_ms(&clock_system);
-    if (self->host != NULL) {
-        host_each_shard(self->host, add_position, positions);
-    }
+    uint8_t packed[1024];
     hello.version = WIRE_VERSION;
     hello.cluster_id = (ProtobufCBinaryData){16, self->layout->cluster.bytes};
     hello.bootstrap_id = (ProtobufCBinaryData){16, self->layout->id.bytes};
@@ -66,29 +38,38 @@ enum status greeting_send(const struct self *self, struct connection *c, node_id
     hello.joined = self->data->joined;
     hello.acquainted = self->me->joined != 0 || (to <= NODES_MAX && self->data->acquainted[to]);
     hello.reads_deltas = true;
-    hello.n_positions = positions->n;
-    hello.positions = positions->pointers;
-    size_t size = mq__peer_hello__get_packed_size(&hello);
-    uint8_t *packed = malloc(size);
-    enum status s = STATUS_NO_MEMORY;
-    if (packed != NULL) {
-        mq__peer_hello__pack(&hello, packed);
-        s = connection_send_frame(c, FRAME_PEER_HELLO, (struct bytes){packed, size},
-                                  (struct bytes){NULL, 0});
-    }
-    free(packed);
-    free(positions);
-    return s;
+    hello.n_recovered_from = self->layout->message->n_recovered_from;
+    hello.recovered_from = self->layout->message->recovered_from;
+    hello.retired = self->host != NULL && host_past(self->host) == PAST_RETIRED;
+    must(mq__peer_hello__get_packed_size(&hello) <= sizeof(packed));
+    return connection_send_frame(c, FRAME_PEER_HELLO,
+                                 (struct bytes){packed, mq__peer_hello__pack(&hello, packed)},
+                                 (struct bytes){layout->data, changed ? layout->size : 0});
 }
 
+/* A node that was away may not know the one that greets it. That one may bring a newer layout,
+ * unless its certificate is known to be an old one. */
+bool greeting_may_bring_layout(const struct self *self, const struct tls_identity *i)
+{
+    const Mq__Layout *m = self->layout->message;
+    const struct layout_node *node = layout_find_name(self->layout, i->name);
+    bool witness = tls_identity_is_witness(i) || (node != NULL && node->role == ROLE_WITNESS);
+    bool newcomer = !layout_had_node(m, i->name) && m->n_former_nodes < FORMER_NODES_MAX &&
+                    i->issued_ms + NEWCOMER_SLACK_MS >= m->created_ms;
+    return i->kind == TLS_NODE && (node != NULL ? i->issued_ms >= node->issued_ms : newcomer) &&
+           (!witness || layout_signs(self));
+}
+
+/* No text of the hello goes into the log, because it may be that of a thief. */
 static enum status check(const struct self *self, struct connection *c, const Mq__PeerHello *h,
                          node_id expected, struct error *e)
 {
+    const struct tls_identity *identity = tls_peer(c->tls);
     if (h->version < WIRE_VERSION_PEER || h->version > WIRE_VERSION + 1) {
         return error_set(e, STATUS_VERSION,
                          "%s speaks wire version %u, this node %u to %u: upgrade the older one; "
                          "its data are kept",
-                         h->name, h->version, WIRE_VERSION_PEER, WIRE_VERSION + 1);
+                         identity->name, h->version, WIRE_VERSION_PEER, WIRE_VERSION + 1);
     }
     if (h->cluster_id.len != 16 ||
         memcmp(h->cluster_id.data, self->layout->cluster.bytes, 16) != 0) {
@@ -99,7 +80,6 @@ static enum status check(const struct self *self, struct connection *c, const Mq
         return error_set(e, STATUS_WRONG_CLUSTER,
                          "it comes from another bootstrap of this cluster");
     }
-    const struct tls_identity *identity = tls_peer(c->tls);
     const struct layout_node *node = layout_find_node(self->layout, h->node);
     if (layout_find_name(self->layout, identity->name) == NULL) {
         return error_set(e, STATUS_WRONG_NODE, "its certificate says %s, which is no member",
@@ -107,8 +87,11 @@ static enum status check(const struct self *self, struct connection *c, const Mq
     }
     if (node == NULL || strcmp(node->name, h->name) != 0 || identity->kind != TLS_NODE ||
         strcmp(identity->name, h->name) != 0) {
-        return error_set(e, STATUS_WRONG_NODE, "it says node %u %s, its certificate says %s",
-                         h->node, h->name, identity->name);
+        return error_set(e, STATUS_WRONG_NODE, "it says node %u, its certificate says %s", h->node,
+                         identity->name);
+    }
+    if (tls_identity_is_witness(identity) && node->role != ROLE_WITNESS) {
+        return error_set(e, STATUS_WRONG_NODE, "%s has the certificate of a witness", node->name);
     }
     if (identity->issued_ms < node->issued_ms || (!h->blank && h->joined < node->joined)) {
         return error_set(e, STATUS_WRONG_NODE, "%s was replaced, and this is its old %s",
@@ -128,6 +111,21 @@ static enum status check(const struct self *self, struct connection *c, const Mq
     return OK;
 }
 
+static void note_other_cluster(const struct self *self, const Mq__PeerHello *h,
+                               const struct tls_identity *i)
+{
+    const Mq__Layout *ours = self->layout->message;
+    const Mq__Layout theirs = {.n_recovered_from = h->n_recovered_from,
+                               .recovered_from = h->recovered_from};
+    struct met *m = layout_succeeds(ours, h->cluster_id) && !h->retired ? &self->others->predecessor
+                    : layout_succeeds(&theirs, ours->cluster_id)        ? &self->others->successor
+                                                                        : NULL;
+    if (m != NULL && i->kind == TLS_NODE && !tls_identity_is_witness(i)) {
+        memcpy(m->name, i->name, sizeof(m->name));
+        m->at_ms = clock_monotonic_ms(&clock_system);
+    }
+}
+
 enum status greeting_receive(const struct self *self, struct connection *c, const struct frame *f,
                              node_id expected, struct greeting *out_g, struct error *e)
 {
@@ -138,7 +136,16 @@ enum status greeting_receive(const struct self *self, struct connection *c, cons
     if (h == NULL) {
         return error_set(e, STATUS_MALFORMED, "its hello is malformed");
     }
-    enum status s = check(self, c, h, expected, e);
+    bool ours = binary_equal(h->cluster_id, self->layout->message->cluster_id);
+    if (!ours) {
+        note_other_cluster(self, h, tls_peer(c->tls));
+    }
+    if (ours && f->payload.size > 0 && greeting_may_bring_layout(self, tls_peer(c->tls))) {
+        (void)layout_watch_receive(self->layout_watch, f->payload);
+    }
+    enum status s = self->failed || connection_closing(c)
+                        ? error_set(e, STATUS_CLOSED, "the layout has changed")
+                        : check(self, c, h, expected, e);
     if (s == OK) {
         *out_g = (struct greeting){.node = h->node,
                                    .channel = (enum channel)h->channel,

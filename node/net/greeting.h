@@ -9,6 +9,14 @@
 
 struct self;
 
+/* The last data nodes that have greeted from the other side of a `clusterctl recover`. */
+struct other_clusters {
+    struct met {
+        char name[NAME_MAX_BYTES + 1];
+        uint64_t at_ms; /* monotonic */
+    } predecessor, successor;
+};
+
 struct greeting {
     node_id node;
     enum channel channel;
@@ -19,8 +27,9 @@ struct greeting {
 /* Errors: NO_MEMORY, CLOSED or FULL. */
 enum status greeting_send(const struct self *self, struct connection *c, node_id to,
                           enum channel channel);
-/* expected: 0 = any node of the layout. e says why it is refused. Errors: MALFORMED, VERSION,
- * WRONG_CLUSTER or WRONG_NODE. */
+bool greeting_may_bring_layout(const struct self *self, const struct tls_identity *i);
+/* It takes a newer layout first. expected: 0 = any node of the layout. e says why it is refused.
+ * Errors: MALFORMED, VERSION, WRONG_CLUSTER, WRONG_NODE or CLOSED. */
 enum status greeting_receive(const struct self *self, struct connection *c, const struct frame *f,
                              node_id expected, struct greeting *out_g, struct error *e);
 

@@ -121,6 +121,9 @@ void link_greeted(struct link *l, const struct greeting *g)
     if (life == LIFE_NEW) {
         judge(l, true);
     }
+    if (life != LIFE_SAME) { /* it takes no part until it has heard us (shard_awaits_marks) */
+        l->channels[CHANNEL_CONTROL].retry_ms = l->channels[CHANNEL_BULK].retry_ms = 0;
+    }
     l->ended = l->refused = false;
     l->told = LOSS_NONE;
     l->asked_ms = 0;
@@ -157,6 +160,7 @@ static enum status on_hello(struct link_channel *ch, const struct frame *f)
     }
     connection_set_established(&ch->connection, 0);
     ch->state = LINK_UP;
+    l->issued_ms = tls_peer(ch->connection.tls)->issued_ms;
     ch->reads_deltas = g.reads_deltas;
     ch->backoff_ms = BACKOFF_MS_MIN;
     ch->pong_ms = ch->up_ms = clock_monotonic_ms(&clock_system);

@@ -40,7 +40,8 @@ enum status snapshot_session_frame(struct session *s, const struct frame *f)
     node_id from = 0;
     if (s->identity.kind == TLS_NODE) {
         const struct layout_node *node = layout_find_name(s->self->layout, s->identity.name);
-        if (node == NULL || s->identity.issued_ms < node->issued_ms) {
+        if (node == NULL || s->identity.issued_ms < node->issued_ms ||
+            (tls_identity_is_witness(&s->identity) && node->role != ROLE_WITNESS)) {
             connection_close(&s->connection, STATUS_WRONG_NODE, "%s is no node of this cluster",
                              s->identity.name);
             return STATUS_WRONG_NODE;

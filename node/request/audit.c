@@ -32,9 +32,9 @@ static const ProtobufCFieldDescriptor *body_of(const ProtobufCMessage *m)
 
 static void describe_fields(const ProtobufCMessage *m, struct sentence *s)
 {
-    static const char *const told[] = {"user",      "store", "instance", "client",
-                                       "namespace", "key",   "to",       "host",
-                                       "shard",     "index", "old_host", "reason"};
+    static const char *const told[] = {"user",     "store", "instance", "client", "namespace",
+                                       "key",      "to",    "host",     "shard",  "index",
+                                       "old_host", "name",  "reason"};
     const char *before = ": ";
     for (size_t i = 0; i < sizeof(told) / sizeof(told[0]); i++) {
         const ProtobufCFieldDescriptor *f =

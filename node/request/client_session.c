@@ -11,6 +11,14 @@
 #include "node/self.h"
 #include "proto/api.pb-c.h"
 
+/* A feed follows `recover` only when its own site has a node in the new cluster. Until then its
+ * host may still serve the users of the old one, and an operator must look at it first. */
+static bool may_follow(const struct session *s, const Mq__ClientHello *h)
+{
+    return layout_succeeds(s->self->layout->message, h->cluster_id) &&
+           (s->identity.kind != TLS_HOST || strcmp(s->identity.site, s->self->me->site) == 0);
+}
+
 /* Why this client is not served. NULL: it may go on. */
 static const char *check_hello(const struct session *s, const Mq__ClientHello *h,
                                enum status *out_why)
@@ -19,7 +27,7 @@ static const char *check_hello(const struct session *s, const Mq__ClientHello *h
         *out_why = STATUS_VERSION;
         return "client of another wire version";
     }
-    if (h->cluster_id.len != 0 &&
+    if (h->cluster_id.len != 0 && !may_follow(s, h) &&
         (h->cluster_id.len != 16 ||
          memcmp(h->cluster_id.data, s->self->layout->cluster.bytes, 16) != 0)) {
         *out_why = STATUS_WRONG_CLUSTER;
@@ -32,7 +40,7 @@ static const char *check_hello(const struct session *s, const Mq__ClientHello *h
     return NULL;
 }
 
-static enum status send_hello(struct session *s)
+static enum status send_hello(struct session *s, bool succeeds)
 {
     Mq__ClientHello own = MQ__CLIENT_HELLO__INIT;
     char software[] = "mailquorumd " MAILQUORUM_VERSION;
@@ -40,6 +48,7 @@ static enum status send_hello(struct session *s)
     own.version = WIRE_VERSION;
     own.software = software;
     own.cluster_id = (ProtobufCBinaryData){16, s->self->layout->cluster.bytes};
+    own.succeeds = succeeds;
     own.node = s->self->config->name;
     size_t size = mq__client_hello__pack(&own, packed);
     return connection_send_frame(&s->connection, FRAME_CLIENT_HELLO, (struct bytes){packed, size},
@@ -59,8 +68,8 @@ static enum status on_hello(struct session *s, const struct frame *f)
         return STATUS_MALFORMED;
     }
     const char *text = check_hello(s, h, &why);
+    enum status st = send_hello(s, may_follow(s, h));
     mq__client_hello__free_unpacked(h, NULL);
-    enum status st = send_hello(s);
     if (text != NULL) {
         s->denied = true;
         connection_finish(&s->connection, why, text);

@@ -129,6 +129,7 @@ static bool audited(const Mq__Command *c)
             return true;
         case MQ__COMMAND__BODY_READ_BACK:
             return c->read_back->decides;
+        case MQ__COMMAND__BODY_USER_CHECK:
         case MQ__COMMAND__BODY_LEASE_ACQUIRE: /* what feeds do all day */
         case MQ__COMMAND__BODY_LEASE_RENEW:
         case MQ__COMMAND__BODY_LEASE_RELEASE:

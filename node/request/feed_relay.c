@@ -11,6 +11,7 @@
 #include "node/net/link.h"
 #include "node/request/request.h"
 #include "node/self.h"
+#include "proto/revoked.h"
 #include "proto/unpack.h"
 
 #define FEED_VIEW_BYTES_MAX (FEED_STATUS_BYTES_MAX + 256u)
@@ -62,17 +63,34 @@ static uint64_t certificate_expires_ms(const struct session *from)
     return from != NULL && from->kind == SESSION_CLIENT ? from->identity.expires_ms : 0;
 }
 
+/* The feed also learns of the old certificates of replaced nodes. */
 static void answer(struct request *r, const char *store)
 {
     const struct cluster_config *c = r->service->cluster_config;
-    uint8_t packed[SETTING_ITEM_MAX + 32];
+    const struct self *self = r->service->self;
+    Mq__Revocation replaced[NODES_MAX], *revoked[REVOKED_MAX + NODES_MAX];
     Mq__FeedAnswer m = MQ__FEED_ANSWER__INIT;
     m.settings_version = c->settings != NULL ? c->settings->version : 0;
     m.copy_to = (char *)(uintptr_t)cluster_setting_item(&c->copy_to, store);
-    struct response a = {.outcome = MQ__OUTCOME__OUTCOME_APPLIED,
-                         .status = OK,
-                         .payload = {packed, mq__feed_answer__pack(&m, packed)}};
-    request_finish(r, &a);
+    m.revoked = memcpy(revoked, self->revoked->list, sizeof(self->revoked->list));
+    m.n_revoked = self->revoked->n;
+    for (uint32_t i = 0; i < self->layout->nodes_n; i++) {
+        mq__revocation__init(&replaced[i]);
+        replaced[i].kind = TLS_NODE;
+        replaced[i].name = self->layout->nodes[i].name;
+        replaced[i].before_ms = self->layout->nodes[i].issued_ms;
+        if (replaced[i].before_ms != 0) {
+            revoked[m.n_revoked++] = &replaced[i];
+        }
+    }
+    struct block *b = pack_block(&m.base);
+    if (b == NULL) {
+        request_refuse(r, STATUS_NO_MEMORY, NULL);
+        return;
+    }
+    request_finish(r, &(struct response){.outcome = MQ__OUTCOME__OUTCOME_APPLIED,
+                                         .payload = {b->data, b->size}});
+    block_unref(b);
 }
 
 void feed_relay_receive(struct request *r)

@@ -10,6 +10,7 @@
 #include "node/net/link.h"
 #include "node/self.h"
 #include "proto/client.h"
+#include "proto/unknown.h"
 
 #define CONTROL_BYTES_MAX    8192u
 #define MESSAGE_ID_BYTES_MAX 63u
@@ -114,6 +115,10 @@ enum status forward_answered(struct service *s, node_id from, const struct frame
     if (r == NULL) { /* too late: the request has been given up */
         mq__response_header__free_unpacked(h, NULL);
         return OK;
+    }
+    const struct layout_node *sender = layout_find_node(s->self->layout, from);
+    if (sender == NULL || sender->role == ROLE_WITNESS) { /* `verify` asks it for a digest */
+        unknown_texts_clear(&h->base);
     }
     list_remove(&r->link);
     bool again = st == STATUS_NOT_LEADER || st == STATUS_NO_LEADER || st == STATUS_BUSY ||

@@ -158,14 +158,18 @@ static bool another_serves(const struct service *s)
 static bool sends_away(struct request *r)
 {
     struct session *from = r->origin;
+    /* `clusterctl recover` reads the local state of the last survivor, whatever its past. */
+    bool plans = from->connection.tls == NULL && r->header.consistency == MQ__CONSISTENCY__LOCAL;
     if (from->kind != SESSION_CLIENT || r->header.op == MQ__OP__OP_ADMIN ||
         !(r->service->bootstrap->replaced ||
+          (host_past(r->service->self->host) != PAST_WHOLE && !plans) ||
           (r->service->self->me->joining && another_serves(r->service)))) {
         return false;
     }
-    request_refuse(r, STATUS_CLOSED, "this node has no data yet. What to do: ask another node");
+    request_refuse(r, STATUS_CLOSED,
+                   "this node has no data to serve. What to do: ask another node");
     if (from->identity.kind == TLS_HOST) {
-        connection_finish(&from->connection, OK, "this node has no data yet");
+        connection_finish(&from->connection, OK, "this node has no data to serve");
     }
     return true;
 }

@@ -133,7 +133,7 @@ void connection_set_established(struct connection *c, uint32_t silence_ms_max);
  * Without this the end of a machine or of a firewall's memory would never be noticed. */
 void connection_keep_alive(uv_tcp_t *tcp);
 
-/* The list of revoked certificates was read again: closes the connections that it names. */
+/* The list of revoked certificates has grown: closes the connections that it names. */
 void connection_close_revoked(struct loop *l);
 
 /* struct loop_ops.flush */

@@ -124,7 +124,7 @@ void candidate_seen(const struct observation *o, const struct observed_shard *s,
     bool leads = s->leader == (int)r->place;
     struct candidate c = {
         .votes = r->voter,
-        .keeps = role == ROLE_DATA || (role == ROLE_WITNESS && s->shard == SHARD_DIRECTORY),
+        .keeps = role == ROLE_DATA,
         .contact_age_ms = contact_age_ms(o, s, r),
         .replica = r->known ? r : NULL,
         .lag_known = leads || r->lag_known,

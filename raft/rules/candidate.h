@@ -12,7 +12,7 @@
 
 enum candidate_check {
     CANDIDATE_VOTES,     /* it is a voter */
-    CANDIDATE_KEEPS,     /* it keeps the state: a witness of mail only votes */
+    CANDIDATE_KEEPS,     /* it keeps the state: a witness only votes */
     CANDIDATE_ALIVE,     /* it answered the leader lately */
     CANDIDATE_GOOD,      /* its replica is in order */
     CANDIDATE_CAUGHT_UP, /* it has nearly all entries */

@@ -3,8 +3,14 @@
 #include <string.h>
 
 struct tally {
-    unsigned voters, matching, wanted;
+    unsigned voters, matching, wanted, ready;
 };
+
+static bool is_ready(const struct membership_replica *r)
+{
+    return r->role == MEMBERSHIP_STANDBY && r->wish == MEMBERSHIP_VOTER &&
+           r->pace == PACE_CAUGHT_UP;
+}
 
 static struct tally tally_of(const struct membership_replica *r, unsigned n)
 {
@@ -13,6 +19,7 @@ static struct tally tally_of(const struct membership_replica *r, unsigned n)
         t.voters += r[i].role == MEMBERSHIP_VOTER;
         t.matching += r[i].role == MEMBERSHIP_VOTER && r[i].pace >= PACE_MATCHES;
         t.wanted += r[i].wish == MEMBERSHIP_VOTER;
+        t.ready += is_ready(&r[i]);
     }
     return t;
 }
@@ -33,7 +40,8 @@ static bool site_needs(const struct membership_replica *r, unsigned n, unsigned 
     return others;
 }
 
-/* A silent voter only raises the quorum, so it need not wait for its successor. */
+/* A silent voter only raises the quorum, so it goes before its successor votes. In the other order
+ * three voters would become four with one dead, and the quorum would depend on the new one. */
 static bool may_lose_vote(const struct membership_replica *r, unsigned n, unsigned i,
                           const struct tally *t)
 {
@@ -41,8 +49,9 @@ static bool may_lose_vote(const struct membership_replica *r, unsigned n, unsign
     if (r[i].leads || matching <= voters / 2) {
         return false;
     }
-    return r[i].pace == PACE_SILENT ? voters >= t->wanted || voters >= MEMBERSHIP_VOTERS_MIN
-                                    : voters >= t->wanted && !site_needs(r, n, i);
+    return r[i].pace == PACE_SILENT
+               ? voters >= t->wanted || voters + t->ready >= MEMBERSHIP_VOTERS_MIN
+               : voters >= t->wanted && !site_needs(r, n, i);
 }
 
 /* A voter never becomes a standby in one step. It might be the only one that has this entry. Then
@@ -54,8 +63,7 @@ static enum membership_role next_role(const struct membership_replica *r, unsign
         return r[i].wish != MEMBERSHIP_VOTER && may_lose_vote(r, n, i, t) ? MEMBERSHIP_NONE
                                                                           : MEMBERSHIP_VOTER;
     }
-    bool ready = r[i].role == MEMBERSHIP_STANDBY && r[i].pace == PACE_CAUGHT_UP;
-    return r[i].wish == MEMBERSHIP_VOTER && !ready ? MEMBERSHIP_STANDBY : r[i].wish;
+    return r[i].wish == MEMBERSHIP_VOTER && !is_ready(&r[i]) ? MEMBERSHIP_STANDBY : r[i].wish;
 }
 
 int membership_plan(const struct membership_replica *replicas, unsigned n,

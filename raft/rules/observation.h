@@ -66,6 +66,8 @@ struct observed_node {
     enum node_role role;
     char name[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1];
     bool joining;
+    char predecessor[NAME_MAX_BYTES + 1], successor[NAME_MAX_BYTES + 1]; /* as in mq.NodeView */
+    bool revoked;  /* it is not heard, and its last known certificate is revoked */
     bool voteless; /* it has no vote now, whatever its role */
     enum maintenance maintenance;
     uint64_t until_ms; /* when the maintenance ends, Unix time */

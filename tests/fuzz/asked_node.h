@@ -59,6 +59,18 @@ void caller_burst(struct caller *c, struct burst_call *calls, size_t n, uint64_t
     (void)c, (void)calls, (void)n, (void)deadline_at_ms; /* so each call is made alone */
 }
 
+bool caller_met_only_witnesses(const struct caller *c)
+{
+    (void)c;
+    return false;
+}
+
+bool caller_pass_witnesses(struct caller *c)
+{
+    (void)c;
+    return false;
+}
+
 unsigned caller_nodes_n(const struct caller *c)
 {
     (void)c;

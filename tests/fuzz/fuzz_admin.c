@@ -1,7 +1,8 @@
 /* Fuzzes the requests of anyone who may ask. Each request gets one answer, and that answer decodes.
  * A request changes nothing unless its certificate allows that.
  *
- *   input: u8 who (low 3 bits: a host, operators of three roles, or node 2, which forwards)
+ *   input: u8 who (low 3 bits: a host, operators of three roles, or node 2, which forwards;
+ *          bit 7: the node that is asked is a witness)
  *   then steps: u8 what, u16 size, bytes. The low 4 bits of `what` choose the step:
  *     0..9     a request with the operation of that number and these bytes
  *              (bit 4: of user "ada"; bit 5: of the directory; bit 6: many at once;
@@ -205,6 +206,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memset(&stand.node.admin.operations, 0, sizeof(stand.node.admin.operations));
     events_add(&stand.node.events, "MQ-EVENT-SPACE", EVENT_OK, "n1", NULL, "an event");
     stand.node.service.next_forward_id = 1;
+    ((struct layout_node *)(uintptr_t)stand.node.self.me)->role =
+        (data[0] & 128u) != 0 ? ROLE_WITNESS : ROLE_DATA;
     w.from = open_session(data[0] & 7u);
     w.asked = 0;
     while (stand_step(&input, &what, &b)) {

@@ -71,14 +71,15 @@ static void serve(unsigned who, const uint8_t *at, const uint8_t *end)
         if (peer_session_frame(s, &f) != OK) {
             connection_close(&s->connection, STATUS_MALFORMED, "refused");
         }
-        must(greeted || s->greeted == !connection_closing(&s->connection));
+        must(greeted || s->greeted == !(s->denied || connection_closing(&s->connection)));
     }
     if (s->greeted) {
         struct greeting g = {.node = s->peer, .channel = s->channel};
         check_greeting(&g, &s->identity);
         check_answer(s);
     } else {
-        must(s->connection.out.size == 0 && feed->connection.out.size == 0);
+        /* A node of another layout gets our hello, and nothing else happens. */
+        must((s->denied || s->connection.out.size == 0) && feed->connection.out.size == 0);
     }
     peer_session_closed(s, s->connection.text);
     stand_session_close(s);

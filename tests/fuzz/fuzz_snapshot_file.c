@@ -1,6 +1,6 @@
 /* Fuzzes a snapshot file. Reading ends with a status and a sentence, and a visitor sees nothing out
- * of order. Unless the first byte says otherwise, the target corrects the checksum, to reach the
- * code after that check. */
+ * of order. The input is the frames in clear, and the target seals them, to reach the code behind
+ * the check of the tags. If the first byte is odd, it then damages the file. */
 #include "ctl/setup/snapshot_file.h"
 
 #include <stdio.h>
@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/must.h"
+#include "ctl/setup/snapshot_seal.h"
 #include "proto/frame.h"
-#include "proto/tls_digest.h"
 
 #define SIZE_MAX_FUZZED 65536u
 
@@ -35,7 +35,9 @@ static enum status on_shard(void *arg, const Mq__SnapshotFileShard *m)
 {
     struct seen *s = arg;
     must(s->head && s->offset == s->size);
-    must(m->size > 0 && m->digest.len == 16 && m->environment.len == 16);
+    must(m->state == MQ__SNAPSHOT_STATE__SNAPSHOT_MISSING
+             ? m->size == 0
+             : m->size > 0 && m->digest.len == 16 && m->environment.len == 16);
     s->size = m->size;
     s->offset = 0;
     return OK;
@@ -51,48 +53,55 @@ static enum status on_data(void *arg, uint64_t offset, struct bytes data, bool l
     return OK;
 }
 
-/* If the file ends with its SnapshotFileEnd frame, the last 32 bytes are the checksum of everything
- * before that frame. */
-static void repair(uint8_t *file, size_t size)
+/* The bytes behind the last whole frame become one piece. */
+static void seal_frames(const struct seal *keys, struct bytes in, struct buffer *out)
 {
-    struct tls_digest *sum;
-    size_t at = 0, step = 0;
+    struct snapshot_seal seal;
     struct frame f;
-    must(tls_digest_new(&sum) == OK);
-    while (frame_decode((struct bytes){file + at, size - at}, &f, &step) == OK) {
-        if (f.kind == FRAME_SNAPSHOT_FILE_END && at + step == size && f.header.size >= 32) {
-            must(tls_digest_finish(sum, file + size - 32) == OK);
-            break;
+    must(snapshot_seal_begin(&seal, keys, out) == OK);
+    for (size_t at = 0, step = 0; at < in.size; at += step) {
+        if (frame_decode((struct bytes){in.data + at, in.size - at}, &f, &step) != OK) {
+            step = in.size - at;
         }
-        tls_digest_update(sum, (struct bytes){file + at, step});
-        at += step;
+        must(snapshot_seal_close(&seal, (struct bytes){in.data + at, step}, out) == OK);
     }
-    tls_digest_free(sum);
+    snapshot_seal_deinit(&seal);
+}
+
+/* The upper six bits of `how` say where. The bit below them says whether the file ends there. */
+static void damage(struct buffer *file, uint8_t how)
+{
+    size_t at = file->size * (how >> 2) / 64;
+    file->data[at] ^= 0x80;
+    file->size = (how & 2) != 0 ? at : file->size;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    static const char line[] =
+        "mailquorum-log-key-1 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
+    static struct seal *keys;
     char path[40];
-    uint8_t sum[32];
     struct seen seen = {0};
     struct error e = {0};
+    struct buffer file = {0};
     const struct snapshot_visitor v = {on_head, on_shard, on_data, &seen};
     if (size < 1 || size > SIZE_MAX_FUZZED) {
         return 0;
     }
-    uint8_t *file = malloc(size);
+    bool damaged = (data[0] & 1) != 0;
     int fd = memfd_create("snapshot", MFD_CLOEXEC);
-    must(file != NULL && fd >= 0);
-    memcpy(file, data + 1, size - 1);
-    if ((data[0] & 1) == 0) {
-        repair(file, size - 1);
+    must(fd >= 0 && (keys != NULL || seal_parse(line, strlen(line), &keys, &e) == OK));
+    seal_frames(keys, (struct bytes){data + 1, size - 1}, &file);
+    if (damaged) {
+        damage(&file, data[0]);
     }
-    must(write(fd, file, size - 1) == (ssize_t)(size - 1));
+    must(write(fd, file.data, file.size) == (ssize_t)file.size);
     snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    enum status s = snapshot_file_read(path, &v, sum, &e);
+    enum status s = snapshot_file_read(path, keys, &v, &e);
     must((s == OK) == (e.text[0] == '\0'));
-    must(s != OK || (seen.head && seen.offset == seen.size));
+    must(s != OK || (!damaged && seen.head && seen.offset == seen.size));
     close(fd);
-    free(file);
+    buffer_deinit(&file);
     return 0;
 }

@@ -206,7 +206,8 @@ static void add_shards(struct host *h, const struct sm_ops *ops)
         s->host = h;
         s->o.shard = i;
         s->o.epoch = (struct epoch){.number = 1, .id = 42 + i};
-        s->o.members[0] = (struct shard_member){.node = SELF, .role = ROLE_DATA};
+        s->o.members[0] =
+            (struct shard_member){.node = SELF, .role = i == 3 ? ROLE_WITNESS : ROLE_DATA};
         s->o.members[1] = (struct shard_member){.node = DATA_NODE, .role = ROLE_DATA};
         s->o.members[2] = (struct shard_member){.node = WITNESS, .role = ROLE_WITNESS};
         s->o.members_n = 3;

@@ -19,6 +19,7 @@
 
 #include "proto/frame.h"
 #include "proto/peer.pb-c.h"
+#include "proto/seal.h"
 #include "proto/tls.h"
 
 #define PIECES_MAX 64u
@@ -36,6 +37,7 @@ struct tls {
 
 static struct {
     char directory[64], path[80];
+    int key; /* a log.key without a name */
     struct tls tls;
     uint8_t flags;
     unsigned pieces; /* not received yet */
@@ -202,6 +204,12 @@ const struct tls_identity *tls_context_identity(const struct tls_context *c)
     return NULL;
 }
 
+enum status tls_identity_read(const char *file, struct tls_identity *out_i, struct error *e)
+{
+    (void)out_i;
+    return error_set(e, STATUS_NOT_FOUND, "%s", file);
+}
+
 void tls_context_free(struct tls_context *c)
 {
     (void)c;
@@ -265,6 +273,18 @@ const char *tls_error_text(const struct tls *t)
 
 /* ---- the program ---- */
 
+static void make_key(void)
+{
+    char line[SEAL_KEY_LINE_BYTES];
+    struct random random;
+    uint64_t id;
+    random_init_system(&random);
+    CHECK_OK(seal_key_new(&random, line, &id));
+    stream.key = memfd_create("log.key", 0);
+    CHECK_EQ(fchmod(stream.key, 0600), 0);
+    CHECK_EQ(write(stream.key, line, strlen(line)), (ssize_t)strlen(line));
+}
+
 int LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     (void)argc;
@@ -274,6 +294,7 @@ int LLVMFuzzerInitialize(int *argc, char ***argv)
     CHECK(mkdtemp(stream.directory) != NULL);
     snprintf(stream.path, sizeof(stream.path), "%s/s", stream.directory);
     asked_configure();
+    make_key();
     arena_init(&asked.source.arena);
     source_learn(&asked.source, (struct token){1, 2});
     stream.node = -1;
@@ -290,7 +311,8 @@ static int run(const char *words)
 {
     char line[COMMAND_LINE_MAX];
     struct printed p;
-    snprintf(line, sizeof(line), "clusterctl snapshot %s %s --verbose", words, stream.path);
+    snprintf(line, sizeof(line), "clusterctl snapshot %s %s --verbose --log-key /proc/self/fd/%d",
+             words, stream.path, stream.key);
     asked_run(line, &p);
     check_clean(p.out, p.out_size, false);
     check_clean(p.err, p.err_size, false);

@@ -10,7 +10,7 @@ mkdir "$root/bin"
 printf '#!/bin/sh\necho deleted >%s/user\n' "$root" >"$root/bin/userdel"
 printf '#!/bin/sh\n! [ -e %s/no-user ]\n' "$root" >"$root/bin/getent"
 chmod 755 "$root/bin"/*
-sed "s,/usr/share/debconf,$root,; s,/var/lib/mailquorum,$root&,; s,/etc/mailquorum,$root&,g
+sed "s,/usr/share/debconf,$root,; s,/var/,$root&,; s,/etc/mailquorum,$root&,g
     s,^user=.*,user=$(id -un)," debian/mailquorumd.postrm >"$root/postrm"
 
 # debconf, as a shell sees it: answers $ANSWER, notes what it was told about the question.
@@ -84,6 +84,12 @@ gone() {
     asked_for "$elsewhere, $usual"; gone "$usual" "$elsewhere"
     begin 'a space in its name'; data "$root/srv/m q"; configure "$root/srv/m q"; purge true
     gone "$root/srv/m q"
+
+    backups=$root/var/backups/mailquorum
+    begin 'backups, no'; data "$backups"; purge false; asked_for "$backups"; kept "$backups"
+    begin 'backups, yes'; data "$backups"; purge true; gone "$backups"
+    begin 'no backups'; data "$usual"; mkdir -p "$backups"; purge false; asked_for "$usual"
+    [[ ! -e $backups ]] || wrong 'their directory stays'
 
     begin 'a link, no'; data "$elsewhere"; ln -s "$elsewhere" "$usual"; configure "$usual"
     purge false; asked_for "$elsewhere"; kept "$elsewhere"

@@ -25,6 +25,7 @@ exposure() {
 has() { grep -qxF "$2" "$units/$1" || echo "packaging/systemd/$1.in:1: no line $2"; }
 {
     exposure mailquorumd.service 20
+    exposure mailquorumd-backup.service 20
     exposure mailfeed.service 20
     exposure mailfeed-helper@.service 20
     for unit in mailquorumd.service mailfeed.service; do
@@ -36,6 +37,8 @@ has() { grep -qxF "$2" "$units/$1" || echo "packaging/systemd/$1.in:1: no line $
             echo "packaging/systemd/$unit.in:1: it would start without a configuration"
     done
     has mailquorumd.service User=mailquorum
+    has mailquorumd-backup.service User=mailquorum
+    has mailquorumd-backup.service LimitCORE=0
     has mailfeed.service User=mailfeed
     has mailfeed.service CapabilityBoundingSet=
     has mailfeed-helper@.service PrivateNetwork=yes

@@ -148,7 +148,8 @@ static void check_view(struct sim_node *n, struct shard *s, const struct shard_v
     n->lost &= v->installs_total > m->installs_seen ? ~bit : ~0u;
     w->stats.installs += v->installs_total - m->installs_seen;
     m->installs_seen = v->installs_total;
-    if (v->state == SHARD_AMNESIA || v->state == SHARD_REFUSED) {
+    bool went_back = w->rollback.done && n == w->rollback.victim;
+    if ((v->state == SHARD_AMNESIA && !went_back) || v->state == SHARD_REFUSED) {
         world_violation(w, "shard %u on node %u: %s", v->shard, n->id, v->text);
     }
     if (v->state == SHARD_LOST) { /* it may have given up the log that its checkpoint needs */

@@ -289,7 +289,7 @@ void clients_init(struct world *w)
         if (i < w->shards_n) { /* the first of a shard prepares it */
             c->setup_steps = c->shard == SHARD_DIRECTORY ? 1 : 1 + SIM_COUNTERS;
         }
-        if (!w->o.members || i < w->shards_n) {
+        if (!(w->o.members || w->o.rollback) || i < w->shards_n) {
             plan(c, world_between(w, 100000, 600000));
         }
     }

@@ -7,7 +7,8 @@
 
 static struct sim_node *any_node(struct world *w)
 {
-    return &w->nodes[random_below(&w->random, w->nodes_n)];
+    struct sim_node *n = &w->nodes[random_below(&w->random, w->nodes_n)];
+    return rollback_spares(n) ? any_node(w) : n;
 }
 
 static struct sim_node *any_up(struct world *w)
@@ -25,7 +26,8 @@ static void on_uncut(struct event *e)
 
 static void cut(struct world *w, uint32_t a, uint32_t b, uint64_t duration_us)
 {
-    if (a == b || w->cut[a][b]) {
+    if (a == b || w->cut[a][b] ||
+        (rollback_spares(&w->nodes[a]) && rollback_spares(&w->nodes[b]))) {
         return;
     }
     w->cut[a][b] = true;
@@ -60,7 +62,7 @@ static void partition(struct world *w)
 
 static void crash(struct world *w, struct sim_node *n, enum crash_kind kind, uint64_t down_us)
 {
-    if (n != NULL && n->up) {
+    if (n != NULL && n->up && !rollback_spares(n)) {
         w->current = n;
         node_crash(n, kind);
         node_restart_in(n, down_us);

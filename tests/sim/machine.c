@@ -8,8 +8,7 @@
 #include "proto/seal.h"
 #include "tests/sim/world.h"
 
-/* The same for all nodes and worlds. */
-static const struct seal *seal_of_all(void)
+const struct seal *machine_seal(void)
 {
     static struct seal *seal;
     char line[SEAL_KEY_LINE_BYTES];
@@ -162,7 +161,7 @@ enum status machine_init(struct sim_machine *m, struct sim_node *n,
                                 .reserve_bytes = 1,
                                 .pin_growth_bytes = 0};
     if (n->world->o.sealed && info->id != SHARD_DIRECTORY) {
-        o.seal = seal_of_all();
+        o.seal = machine_seal();
         o.sealed_only = true;
     }
     *m = (struct sim_machine){.node = n, .info = info};

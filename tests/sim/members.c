@@ -109,7 +109,7 @@ void members_check_leader(struct sim_node *n, const struct shard *s)
 static void force(struct world *w, struct shard *s, const struct engine_configuration *c)
 {
     struct engine *e = s->engine;
-    struct engine_entry entry = {engine_term(e), ENTRY_CHANGE, NULL};
+    struct engine_entry entry = {.term = engine_term(e), .type = ENTRY_CHANGE};
     struct engine_step step = {.event = {.type = RAFT_SUBMIT}, .entries = &entry};
     must(engine_configuration_encode(c, &entry.payload) == OK);
     must(engine_entries_in(e, &entry, 1) == OK);
@@ -203,6 +203,12 @@ static void replace(struct world *w, struct sim_node *n)
     }
     w->stats.replaced++;
     node_restart_in(n, world_between(w, 1000, 1000000));
+}
+
+void members_replace(struct world *w, struct sim_node *n)
+{
+    replace(w, n);
+    tell_all(w);
 }
 
 /* Disks die only as far as the cluster can survive it. */

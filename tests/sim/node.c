@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/must.h"
+#include "proto/seal.h"
 #include "tests/sim/world.h"
 
 /* The smallest whose half holds a full batch, sealed: the log takes no larger entry. */
@@ -140,6 +141,8 @@ static enum status open_host(struct sim_node *n, struct error *e)
         .executor = &n->executor,
         .random = &n->random,
         .clock = &n->clock,
+        .seal = n->role != ROLE_WITNESS ? machine_seal() : NULL,
+        .log_key = seal_id(machine_seal()),
         .segment_bytes = SEGMENT_BYTES,
         .cache_bytes = 64 * 1024,
         .retain_bytes = 128 * 1024,

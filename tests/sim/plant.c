@@ -18,6 +18,7 @@ const struct plant plants[] = {
     {"two-changes-at-once", "a leader changes the members before its last change is committed"},
     {"voter-not-caught-up", "a standby gets its vote before it has the log"},
     {"majorities-do-not-meet", "one change takes the votes of several members"},
+    {"rollback-not-noticed", "a node that went back does not know its own marks"},
 };
 const unsigned plants_n = sizeof(plants) / sizeof(plants[0]);
 

@@ -20,6 +20,7 @@
  *   --sites          The cluster has two data sites and a witness. One site falls behind, and one
  *                    is destroyed for good.
  *   --members        Nodes are replaced, suspended, removed and added all the time.
+ *   --rollback       One node goes back to a snapshot of its machine.
  *   --sealed         The commands of mail shards are encrypted in the log, as in a real cluster.
  *
  * Seeds run in child processes, and a crash of a child is a violation like any other. The exit code
@@ -126,6 +127,9 @@ static void print_stats(const struct world_stats *s)
     if (s->changes > 0) {
         printf("changes of members %llu, disks replaced %llu\n", (unsigned long long)s->changes,
                (unsigned long long)s->replaced);
+    }
+    if (s->went_back > 0) {
+        printf("nodes that went back %llu\n", (unsigned long long)s->went_back);
     }
     if (s->sites_lost > 0) {
         printf("sites destroyed %llu, writes refused for want of room %llu\n",
@@ -314,6 +318,7 @@ static int usage(void)
         "  --clocks: a minority is wrong in every world; else in every other one\n"
         "  --sites: one data site falls behind, and a site is destroyed\n"
         "  --members: nodes are replaced, suspended, removed and added all the time\n"
+        "  --rollback: one node goes back to a snapshot of its machine\n"
         "  --sealed: the commands of mail shards are encrypted in the log\n");
     for (unsigned i = 0; i < plants_n; i++) {
         fprintf(stderr, "  --plant %-22s %s\n", plants[i].name, plants[i].text);
@@ -329,7 +334,8 @@ static bool parse(int argc, char **argv, struct arguments *a)
         {"jobs", 1, NULL, 'j'},    {"from", 1, NULL, 'f'},          {"plants", 0, NULL, 'P'},
         {"count", 1, NULL, 'c'},   {"false-beliefs", 0, NULL, 'B'}, {"no-beliefs", 0, NULL, 'N'},
         {"clocks", 0, NULL, 'C'},  {"hang", 0, NULL, 'h'},          {"sites", 0, NULL, 'L'},
-        {"members", 0, NULL, 'M'}, {"sealed", 0, NULL, 'E'},        {NULL, 0, NULL, 0}};
+        {"members", 0, NULL, 'M'}, {"sealed", 0, NULL, 'E'},        {"rollback", 0, NULL, 'R'},
+        {NULL, 0, NULL, 0}};
     for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (c) {
             case 's':
@@ -374,6 +380,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
                 break;
             case 'M':
                 a->world.members = true;
+                break;
+            case 'R':
+                a->world.rollback = true;
                 break;
             case 'E':
                 a->world.sealed = true;

@@ -217,7 +217,7 @@ static void make_shards(struct world *w)
     static const char *const sites5[] = {"beijing", "beijing", "shanghai", "shanghai", "witness"};
     static const char *const sites3[] = {"beijing", "shanghai", "singapore"};
     must(w->nodes_n <= SIM_NODES_MAX);
-    w->shards_n = w->nodes_n == 3 || w->o.members ? 2 : 3;
+    w->shards_n = w->nodes_n == 3 || w->o.members || w->o.rollback ? 2 : 3;
     for (uint32_t i = 0; i < w->shards_n; i++) {
         struct sim_shard_info *info = &w->shards[i];
         info->id = i;
@@ -229,8 +229,9 @@ static void make_shards(struct world *w)
             struct shard_member *member = &info->members[m];
             member->replica = random_u64(&w->random) | 1;
             member->node = m + 1;
-            bool witness = m == w->nodes_n - 1 &&
-                           (w->nodes_n == 5 || w->o.sites || (w->o.members && w->o.seed % 4 == 1));
+            bool witness =
+                m == w->nodes_n - 1 && (w->nodes_n == 5 || w->o.sites ||
+                                        ((w->o.members || w->o.rollback) && w->o.seed % 4 == 1));
             member->role = witness ? ROLE_WITNESS : ROLE_DATA;
             snprintf(member->site, sizeof(member->site), "%s",
                      w->nodes_n == 5 ? sites5[m] : sites3[m]);
@@ -257,6 +258,7 @@ static void world_init(struct world *w, const struct world_options *o)
     w->o = *o;
     w->o.sites = o->sites || planted(w, "witness-cuts-early");
     w->o.members = o->members || members_planted(w);
+    w->o.rollback = o->rollback || planted(w, "rollback-not-noticed");
     w->protects = w->o.sites && w->o.plant == NULL && o->seed % 2 == 1;
     w->nodes_n = o->nodes;
     w->trace = XXH3_createState();
@@ -287,6 +289,9 @@ static void world_init(struct world *w, const struct world_options *o)
         }
         if (w->o.members) {
             members_init(w);
+        }
+        if (w->o.rollback) {
+            rollback_init(w);
         }
         beliefs_init(w);
         clocks_init(w);
@@ -330,6 +335,7 @@ static void heal(struct world *w)
     faults_heal(w);
     sites_heal(w);
     members_heal(w);
+    rollback_heal(w);
     uint64_t end_us = w->now_us + HEAL_MS * 1000ull, look_us = w->now_us;
     bool quiet = false;
     while (!w->stop && step(w, end_us)) {
@@ -379,6 +385,7 @@ void world_run(const struct world_options *o, struct world_stats *out_stats, uin
     *out_stats = w->stats;
     *out_trace = XXH3_64bits_digest(w->trace);
     world_deinit(w);
+    rollback_deinit();
     free(w);
 }
 

@@ -15,6 +15,7 @@
  *   site.c     one site is destroyed, another is behind
  *   hang.c     one thread stops for ever
  *   members.c  members change
+ *   rollback.c one node goes back to a snapshot of its machine
  *
  * Everything happens in an event. Events with the same time run in the order in which they were
  * made. A run depends on no real clock, address or thread. The trace hash covers every event and
@@ -181,11 +182,12 @@ struct world_options {
     bool verbose;
     const char *plant; /* NULL = none */
     enum sim_beliefs beliefs;
-    bool clocks;  /* some are wrong in every world; else in every other one */
-    bool sealed;  /* proto/seal.h */
-    bool hang;    /* one thread stops for ever, and nothing else goes wrong (hang.c) */
-    bool sites;   /* two data sites and a witness: one falls behind, and one is destroyed */
-    bool members; /* members.c; a smaller world, so that many more seeds run */
+    bool clocks;   /* some are wrong in every world; else in every other one */
+    bool sealed;   /* proto/seal.h */
+    bool hang;     /* one thread stops for ever, and nothing else goes wrong (hang.c) */
+    bool sites;    /* two data sites and a witness: one falls behind, and one is destroyed */
+    bool members;  /* members.c; a smaller world, so that many more seeds run */
+    bool rollback; /* rollback.c; the same small world */
 };
 
 struct world_stats {
@@ -194,7 +196,7 @@ struct world_stats {
     uint64_t sectors_lost, clean_stops, sync_failures, repairs, virtual_ms, worlds, violations,
         malformed;
     uint64_t clock_steps;
-    uint64_t changes, replaced;
+    uint64_t changes, replaced, went_back;
     uint64_t reads_full; /* on nodes with a full disk: they go on */
     uint64_t beliefs, false_beliefs, early_rounds;
     uint64_t
@@ -240,6 +242,11 @@ struct world {
         unsigned lane;
         uint64_t acked_us[SIM_SHARDS_MAX];
     } hang;
+    struct {
+        struct sim_node *victim;
+        struct sim_node *knower; /* of the later state; NULL unless the victim waits to be told */
+        bool done;
+    } rollback;
     struct world_stats stats;
     struct uuid cluster;
     struct block *tick_command;
@@ -298,6 +305,7 @@ void network_break_snapshots(struct world *w);
 enum status machine_init(struct sim_machine *m, struct sim_node *n,
                          const struct sim_shard_info *info);
 void machine_deinit(struct sim_machine *m);
+const struct seal *machine_seal(void); /* the same for all nodes and worlds */
 
 /* check.c */
 void check_init(struct world *w);
@@ -334,9 +342,16 @@ void sites_heal(struct world *w);
 /* members.c: after the faults */
 void members_init(struct world *w);
 void members_heal(struct world *w);
+void members_replace(struct world *w, struct sim_node *n); /* and tells all nodes */
 bool members_planted(const struct world *w);
 bool members_settled(struct world *w); /* all replicas have the roles that the operator wants */
 void members_check_leader(struct sim_node *n, const struct shard *s);
+
+/* rollback.c: after the faults */
+void rollback_init(struct world *w);
+bool rollback_spares(const struct sim_node *n); /* no fault may touch it now */
+void rollback_heal(struct world *w);
+void rollback_deinit(void);
 
 /* belief.c */
 void beliefs_init(struct world *w);

@@ -1,7 +1,7 @@
 /* Checks that a snapshot can be restored. Each shard of the file becomes a store again, as on a
  * node. The program then recomputes the shard's digest from every stored pair.
  *
- *   snapshot_install FILE DIR
+ *   snapshot_install FILE LOG-KEY DIR
  *
  * It prints one line per shard: name, index, digest. The exit code is 1 when a shard does not
  * become a store with that digest. */
@@ -76,14 +76,17 @@ int main(int argc, char **argv)
 {
     struct snapshot_visitor v = {.shard = on_shard, .data = on_data};
     struct error e = {0};
-    uint8_t sum[32];
-    if (argc != 3) {
-        fprintf(stderr, "usage: snapshot_install FILE DIR\n");
+    struct seal *keys = NULL;
+    if (argc != 4) {
+        fprintf(stderr, "usage: snapshot_install FILE LOG-KEY DIR\n");
         return 2;
     }
-    now.directory = argv[2];
+    now.directory = argv[3];
     random_init_system(&now.random);
-    if (snapshot_file_read(argv[1], &v, sum, &e) != OK) {
+    enum status s = seal_load(argv[2], &keys, &e);
+    s = s == OK ? snapshot_file_read(argv[1], keys, &v, &e) : s;
+    seal_free(keys);
+    if (s != OK) {
         fprintf(stderr, "snapshot_install: %s\n", e.text);
         return 1;
     }

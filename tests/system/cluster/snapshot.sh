@@ -81,5 +81,8 @@ damaged() { # one bit in the middle
 check a_changed_byte_is_found damaged
 cut_off() { head -c -5000 "$MQ_TMP/all.mqsnap" >"$MQ_TMP/bad" && ends 11 cluster_ctl snapshot inspect "$MQ_TMP/bad"; }
 check a_cut_off_file_is_found cut_off
-installs() { mkdir "$MQ_TMP/stores" && "$TOOLS/snapshot_install" "$MQ_TMP/all.mqsnap" "$MQ_TMP/stores"; }
+installs() {
+    mkdir "$MQ_TMP/stores" &&
+        "$TOOLS/snapshot_install" "$MQ_TMP/all.mqsnap" "$CLUSTER_DIR/bj1/log.key" "$MQ_TMP/stores"
+}
 check its_shards_become_stores_with_the_same_digests installs

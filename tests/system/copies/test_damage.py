@@ -21,9 +21,15 @@ def file_of(site, user, uid):
     return file
 
 
+def overwrite(file, data):
+    """A scrub may read the file now. Dovecot would give up one that is empty for a moment."""
+    with file.open("r+b") as same:
+        same.write(data)
+
+
 def flip_a_byte(file):
     """Neither the size nor Dovecot's index shows this."""
-    file.write_bytes(file.read_bytes().replace(b".a dot", b".a dog"))
+    overwrite(file, file.read_bytes().replace(b".a dot", b".a dog"))
 
 
 def damage(cluster):
@@ -127,7 +133,7 @@ def test_one_bad_message_stops_nothing_else(sites, beijing, shanghai, cluster, l
     flip_a_byte(file_of(beijing, BO, 1))
     shanghai.feed.thaw()
     eventually(lambda: "it is not known which one is right" in damage(cluster))
-    file_of(beijing, BO, 1).write_bytes(good)
+    overwrite(file_of(beijing, BO, 1), good)
     assert "is left out" in cluster.screen(f"repair {BO} --plan")
     follow_advice(cluster, BO, "beijing")
     assert_all_is_well(sites, ledger, BO)

@@ -1,7 +1,5 @@
-"""The receiving side is a fence: against other names, revoked keys, and a record that forgets."""
-import os
+"""The receiving side is a fence: against other names, and a record that forgets."""
 import re
-import signal
 import socket
 from contextlib import ExitStack
 
@@ -33,12 +31,10 @@ def follow_advice(cluster):
 
 
 @pytest.mark.seconds(20)
-def test_the_gate_admits_no_other_name_and_no_revoked_key(sites, beijing, shanghai, cluster, lab):
+def test_the_gate_admits_no_other_name(sites, beijing, shanghai, cluster):
     # Somebody has Shanghai's copy port. Its feed sends its own mail all the same.
-    revoked = lab.dir / "revoked"
-    revoked.touch(0o644)
     with socket.create_server(("127.0.0.1", shanghai.copy_port)):
-        sites.start(ANNA, LI, nodes=THREE_NODES, feed={"tls.revoked": revoked})
+        sites.start(ANNA, LI, nodes=THREE_NODES)
         shanghai.dovecot.deliver(LI)
         sites.wait_until_equal(LI)
         eventually(lambda: "MQ-COPY-PORT" in cluster.findings())
@@ -63,17 +59,6 @@ def test_the_gate_admits_no_other_name_and_no_revoked_key(sites, beijing, shangh
     eventually(lambda: ended(shanghai, alias) or f"user={alias} failures" in beijing.feed.log())
     assert ended(shanghai, alias) <= {"no_user"}  # Beijing's own helper may refuse it first
     assert shanghai.dovecot.contents(LI) == at_home
-
-    # Beijing's key is revoked at Shanghai. The open connections end in both directions.
-    revoked.write_text(run("openssl", "x509", "-noout", "-serial", "-in",
-                           beijing.feed.settings["tls.certificate"]).stdout)
-    os.kill(shanghai.feed.pid, signal.SIGHUP)
-    eventually(lambda: shanghai.feed.events("connection.revoked"))
-    beijing.dovecot.deliver(ANNA)
-    shanghai.dovecot.deliver(LI)
-    for event in ("gate.refused", "copy.unreachable"):
-        eventually(lambda: any("is revoked" in line for line in shanghai.feed.events(event)))
-    assert shanghai.dovecot.number(ANNA, "messages") == 1
 
 
 @pytest.mark.seconds(65)

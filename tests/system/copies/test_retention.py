@@ -185,6 +185,7 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
         eventually(lambda: ledger.lost(shanghai), equals=[])
         time.sleep(3)  # a run that is cut off would lose its state
         shanghai.feed.crash()
+        (shanghai.feed.settings["feed.state_directory"] / "seen").unlink()  # as by a power cut
         shanghai.feed.start()
     for node in cluster.nodes.values():
         node.thaw()
@@ -192,20 +193,26 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
     assert kept_at(shanghai) == 2
 
 
+@pytest.mark.parametrize("gate_crashes", [False, True])
 @pytest.mark.seconds(40)
 def test_a_deleted_folder_leaves_the_copy_with_mail_that_was_never_reported(sites, beijing,
                                                                             shanghai, cluster,
-                                                                            ledger):
+                                                                            ledger, gate_crashes):
     anna = ledger.client(ANNA)
-    sites.start(ANNA, nodes=THREE_NODES, feed={"dovecot.sweep_interval": "1s"})
+    sites.start(ANNA, nodes=THREE_NODES,
+                feed={"dovecot.sweep_interval": "1s", "feed.lease_ttl": "2s"})
     anna.moves(anna.appends(at=beijing), "Work", at=beijing)
 
     stop_reports(sites, ledger, anna)
     anna.appends(at=beijing, folder="Work")
     anna.gets_mail_by_lmtp(at=beijing)
     eventually(lambda: ledger.lost(shanghai), equals=[])
+    if gate_crashes:  # no later run can offer this message again
+        shanghai.feed.crash()
     with anna.imap(beijing) as imap:
         assert imap.delete("Work")[0] == "OK"
+    if gate_crashes:
+        shanghai.feed.start()
     for node in cluster.nodes.values():
         node.thaw()
     sites.wait_until_equal(ANNA)

@@ -88,3 +88,22 @@ def test_plans_say_how_old_they_are_and_a_lost_home_is_red(sites, beijing, shang
     cluster.change(f"{advice[1]} --old-host-is-off burnt", confirm="beijing")
     eventually(lambda: [cluster.home_of(user) for user in (ANNA, BO)], equals=["shanghai"] * 2)
     eventually(cluster.severity, equals="orange")
+
+
+@pytest.mark.seconds(40)
+def test_a_copy_that_was_rebuilt_without_a_message_is_not_believed(sites, beijing, shanghai,
+                                                                   cluster, full):
+    start(sites, full, ANNA)
+    copy = shanghai.dovecot
+    shanghai.feed.stop()
+
+    # The mailbox has its old GUID and a higher MODSEQ, and its index knows of no expunge.
+    copy.message_files(ANNA)[3].unlink()
+    for file in copy.home(ANNA).rglob("dovecot.*index*"):
+        file.unlink()
+    copy.number(ANNA, "highestmodseq")
+    copy.adm(f"mailbox update -u {ANNA} --min-highest-modseq 1000 INBOX")
+    copy.adm(f"mailbox create -u {ANNA} Work")  # so the feed looks by IMAP, and trusts VANISHED
+    shanghai.feed.start()
+    eventually(lambda: "1 message" in cluster.screen("report lost-site beijing"))
+    eventually(lambda: "MAIL_ONCE" in cluster.findings())

@@ -150,7 +150,8 @@ table() { # the words of each command that asks a cluster, as clusterctl knows t
     for noun in $("$CLUSTER_BIN/clusterctl" complete '' | cut -f1); do
         verbs=$("$CLUSTER_BIN/clusterctl" complete "$noun" '' | cut -f1)
         while read -r verb; do echo "$noun${verb:+ $verb}"; done <<<"$verbs"
-    done | grep -vE '^(init|join.*|help.*|completion .*|cert .*|snapshot (inspect|restore))$'
+    done |
+        grep -vE '^(init|recover|join.*|help.*|completion .*|cert .*|snapshot (inspect|restore))$'
 }
 while read -r words; do
     grep -qE "^$words( |\$)" "$MQ_TMP/commands" || complain "clusterctl $words is not tried here"

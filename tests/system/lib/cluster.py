@@ -4,7 +4,9 @@ This file knows how clusterctl is called and how it frames its answers. Tests re
 read a screen only where the screen is what they test.
 """
 import json
+import re
 import shlex
+import shutil
 
 from lib.lab import Process, run
 from lib.wait import eventually
@@ -12,6 +14,8 @@ from lib.wait import eventually
 FIVE_NODES = {"bj1": "beijing", "bj2": "beijing", "sh1": "shanghai", "sh2": "shanghai",
               "wit1": "witness"}
 THREE_NODES = {"bj1": "beijing", "sh1": "shanghai", "wit1": "witness"}
+STANDBY = {"sg1": "singapore"}
+ROLES = {"witness": "witness", "singapore": "standby"}  # of the nodes at these sites
 SHARDS = """
 [shard mail-beijing]
 preference = beijing shanghai
@@ -23,13 +27,18 @@ preference = beijing shanghai
 """
 # Tests share two busy processors. Fewer heartbeats cost less, and cause fewer elections.
 SETTINGS = {"raft.heartbeat": "150ms", "raft.election_timeout": "1s"}
-EXIT_YELLOW, EXIT_RED = 10, 11
+EXIT_YELLOW, EXIT_RED, EXIT_NO_QUORUM = 10, 11, 12
 
 
 def ini(settings):
     """Turns {"section.key": value} into the text of a configuration file."""
     return "".join("[{}]\n{} = {}\n".format(*name.split("."), value)
                    for name, value in settings.items())
+
+
+def printed(screen, start):
+    """Returns the commands of a screen that begin so, without the name of the program."""
+    return re.findall(rf"^ *clusterctl ({start}.*)$", screen, re.MULTILINE)
 
 
 class Node(Process):
@@ -39,6 +48,28 @@ class Node(Process):
 
     def start(self):
         self.spawn(self.lab.build / "bin/mailquorumd", "--config", self.dir / "mailquorumd.conf")
+
+    def take_snapshot(self):
+        self.freeze()
+        run("cp", "-a", "--sparse=always", self.dir / "data", self.dir / "snapshot")
+        self.thaw()
+
+    def go_back(self):
+        """Starts from the snapshot. The lock file keeps its inode, as on a virtual machine."""
+        self.kill()
+        (self.dir / "data/lock").replace(self.dir / "snapshot/lock")
+        shutil.rmtree(self.dir / "data")
+        (self.dir / "snapshot").rename(self.dir / "data")
+        self.start()
+
+    def ctl(self, line, code=0):
+        """clusterctl as root runs it on the machine of this node."""
+        __tracebackhide__ = True
+        return run(self.lab.build / "bin/clusterctl", "--config", self.dir / "mailquorumd.conf",
+                   *shlex.split(line), code=code)
+
+    def ask(self, line):
+        return json.loads(self.ctl(f"-o json {line}").stdout)["data"]
 
 
 class Cluster:
@@ -59,7 +90,7 @@ class Cluster:
         topology = self.lab.dir / "topology.ini"
         topology.write_text("[cluster]\nname = mail-test\n" + "".join(
             f"[node {node.name}]\nsite = {node.site}\naddress = 127.0.0.1:{node.port}\n"
-            f"role = {'witness' if node.site == 'witness' else 'data'}\n"
+            f"role = {ROLES.get(node.site, 'data')}\n"
             f"socket = {node.dir}/sock\n" for node in self.nodes.values()) + SHARDS + more)
         run(self.lab.build / "bin/clusterctl", "init", "--from", topology, "--out", self.dir)
         self.tune_nodes(settings)
@@ -86,6 +117,43 @@ class Cluster:
             node.start()
         self.wait_until_whole()
 
+    def rebuild(self, node):
+        """Puts a new machine in the place of a node that has ended."""
+        self._join(node, f"replace {node.name}")
+
+    def add(self, name, site, role="data"):
+        node = self.nodes[name] = Node(self, name, site)
+        self._join(node, f"add {name} --site {site} --role {role} --address 127.0.0.1:{node.port}")
+        self.ctl("member watch")
+        return node
+
+    def add_again(self, line):
+        """Runs a `member add` that `recover` has printed. The machine keeps what is on its disk."""
+        node = self.nodes[line.split()[2]]
+        if node.is_running():
+            node.stop()
+        self.change(line.replace("--ca CA", f"--ca {self.dir}/ca --out {self.lab.dir}"), node.name)
+        self.ctl(f"join {self.lab.dir}/{node.name}.join --out {node.dir}")
+        node.start()
+        self.ctl("member watch")
+
+    def bind(self, screen):
+        """Puts the lines that `recover` has printed into the operator's file."""
+        file = self.dir / "operator/clusterctl.conf"
+        id_line, node_line = re.findall(r"^ *((?:id|node) = .*)$", screen, re.MULTILINE)
+        text, n = re.subn(r"(?m)^id = .*", id_line, file.read_text())
+        assert n == 1
+        file.write_text(text if node_line in text else text.replace(id_line,
+                                                                    f"{id_line}\n{node_line}"))
+
+    def _join(self, node, line):
+        self.change(f"member {line} --ca {self.dir}/ca --out {self.lab.dir}", confirm=node.name)
+        shutil.rmtree(node.dir, ignore_errors=True)
+        self.ctl(f"join {self.lab.dir}/{node.name}.join --out {node.dir}")
+        with (node.dir / "mailquorumd.conf").open("a") as config:
+            config.write(ini(SETTINGS))
+        node.start()
+
     def nodes_at(self, site):
         return [node for node in self.nodes.values() if node.site == site]
 
@@ -106,6 +174,12 @@ class Cluster:
         return run(self.lab.build / "bin/clusterctl", "--config",
                    self.dir / "operator/clusterctl.conf", *shlex.split(line), code=code)
 
+    def background(self, line):
+        process = Process(self.lab, "clusterctl")
+        process.spawn(self.lab.build / "bin/clusterctl", "--config",
+                      self.dir / "operator/clusterctl.conf", *shlex.split(line))
+        return process
+
     def screen(self, line, code=None):
         """Returns what the operator reads, as one line with single blanks."""
         done = self.ctl(line, code)
@@ -114,7 +188,8 @@ class Cluster:
     def answer(self, line):
         """Returns the whole JSON answer. It may report a problem, but the command must work."""
         done = self.ctl(f"-o json {line}", code=None)
-        assert done.returncode in (0, EXIT_YELLOW, EXIT_RED), f"{line}: {done.stdout}{done.stderr}"
+        works = (0, EXIT_YELLOW, EXIT_RED) + (EXIT_NO_QUORUM,) * (line == "status")
+        assert done.returncode in works, f"{line}: {done.stdout}{done.stderr}"
         return json.loads(done.stdout)
 
     def ask(self, line):
@@ -131,6 +206,13 @@ class Cluster:
         return self.ctl(f"{line} --apply {plan['hash']} --reason test")
 
     # ---- what the product reports
+
+    def show_status(self):
+        """After a failure: a log has only events, and this has the state in which they ended."""
+        if any(node.is_running() for node in self.nodes.values()):
+            for line in ("status", "copy status"):
+                done = self.ctl(line, code=None)
+                print(f"---- clusterctl {line}\n{done.stdout}{done.stderr}")
 
     def severity(self):
         return self.answer("status")["severity"]

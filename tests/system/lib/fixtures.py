@@ -26,8 +26,12 @@ def lab(request, build, full, seed, machine_network):
 
 
 @pytest.fixture
-def cluster(lab):
-    return Cluster(lab)
+def cluster(request, lab):
+    cluster = Cluster(lab)
+    failed_before = request.session.testsfailed
+    yield cluster
+    if request.session.testsfailed > failed_before:
+        cluster.show_status()
 
 
 @pytest.fixture

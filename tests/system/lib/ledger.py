@@ -141,10 +141,18 @@ class Client:
 
     def reads(self, at):
         """Reads all folders by IMAP, and changes no flag."""
+        def folders():
+            return [LIST_REPLY.fullmatch(line.decode())[1]
+                    for line in _ok(imap.list()) if rb"\Noselect" not in line]
+
         with self.imap(at) as imap:
-            folders = [LIST_REPLY.fullmatch(line.decode())[1]
-                       for line in _ok(imap.list()) if rb"\Noselect" not in line]
-            return [id for folder in folders for id, _ in self._read(imap, folder)]
+            while True:
+                listed = folders()
+                try:
+                    return [id for folder in listed for id, _ in self._read(imap, folder)]
+                except imaplib.IMAP4.error as error:  # a work folder of the feed may have gone
+                    if "[NONEXISTENT]" not in str(error) or folders() == listed:
+                        raise
 
     def deletes(self, ids, at, folder="INBOX"):
         with self.imap(at) as imap:

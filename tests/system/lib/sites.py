@@ -1,8 +1,10 @@
 """Beijing and Shanghai: two mail hosts that copy their mail to each other, beside a cluster.
 
 Both Dovecots know all users. A user is NAME@beijing.test or NAME@shanghai.test, and the domain
-names the first home.
+names the first home. A test may add Singapore as the third site.
 """
+import itertools
+import shutil
 from collections import Counter
 
 from lib.cluster import FIVE_NODES
@@ -36,6 +38,15 @@ class Site:
                 file.unlink()
         self.feed.thaw()
 
+    def lose_disks(self):
+        """After burn(): the next start has new machines."""
+        for directory in (self.dovecot.homes, self.dovecot.kept):
+            shutil.rmtree(directory)
+        self.dovecot.make_directory(self.dovecot.homes)
+        shutil.rmtree(self.feed.settings["feed.state_directory"])
+        for node in self.cluster.nodes_at(self.name):
+            shutil.rmtree(node.dir / "data")
+
     def come_back(self):
         for process in reversed(self._burnt):
             process.start()
@@ -45,9 +56,15 @@ class Sites:
     def __init__(self, cluster, link):
         self.cluster, self.link = cluster, link
         self.beijing, self.shanghai = Site(cluster, "beijing"), Site(cluster, "shanghai")
+        self._all = [self.beijing, self.shanghai]
 
     def __iter__(self):
-        return iter((self.beijing, self.shanghai))
+        return iter(self._all)
+
+    def add_singapore(self):
+        """Before the start, which then needs the node STANDBY and paired=False."""
+        self._all.append(Site(self.cluster, "singapore"))
+        return self._all[-1]
 
     def choose_stores(self, run, seed):
         """Before the start: runs 0 to 3 of one seed have each pair of versions, and each format."""
@@ -71,9 +88,9 @@ class Sites:
         """
         link = None if delay_ms is None else self.link
         self.cluster.create(nodes, settings, link=link)
-        ways = ((self.beijing, self.shanghai), (self.shanghai, self.beijing))
-        if link:
-            for site, other in ways:
+        ways = list(zip(self, itertools.cycle((self.shanghai, self.beijing))))
+        if link:  # a store has one address, so with three sites both senders share a route
+            for site, other in zip(self._all[1:] + self._all[:1], self):
                 other.copy_port = link.route(site.feed.name, other.feed.name, other.copy_port)
             link.start(delay_ms)
         for site, other in ways:
@@ -105,9 +122,10 @@ class Sites:
         """Returns what only one of the two stores has. It reads the stores, not the record."""
         found = []
         for user in users:
-            beijing, shanghai = (Counter(site.dovecot.contents(user)) for site in self)
-            found += [("only beijing", user, *item) for item in beijing - shanghai]
-            found += [("only shanghai", user, *item) for item in shanghai - beijing]
+            beijing, *others = (Counter(site.dovecot.contents(user)) for site in self)
+            for site, other in zip(self._all[1:], others):
+                found += [("only beijing", user, *item) for item in beijing - other]
+                found += [(f"only {site.name}", user, *item) for item in other - beijing]
         return found
 
     def wait_until_equal(self, *users):

@@ -7,12 +7,12 @@ import contextlib
 import re
 import select
 import socket
-import ssl
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from lib.wait import TIMEOUT_SECONDS
+from lib.wire import dial, frame, message
 
 BEGIN, DATA, END = 15, 16, 17
 
@@ -21,13 +21,15 @@ def sends_stream(site, other, command, victim):
     """Runs `doveadm COMMAND` against the other site. Returns whether its gate has let that in."""
     home, path = site.dovecot, site.dovecot.dir / "thief"
     cluster = re.search(r"cluster=(\w+)", site.feed.events("feed.bound")[0])[1]
+    files = site.feed.settings["tls.certificate"], site.feed.settings["tls.key"]
     path.unlink(missing_ok=True)
     with socket.create_server(str(path), family=socket.AF_UNIX) as door, \
             ThreadPoolExecutor(1) as pool:
         path.chmod(0o777)
         door.settimeout(TIMEOUT_SECONDS)
         pool.submit(home.adm, f"{command} -u {victim} tcp:{path}", code=None)
-        with door.accept()[0] as doveadm, _dial(site.feed, other.copy_port) as gate:
+        with (door.accept()[0] as doveadm,
+              dial(other.copy_port, *files, "mailquorum-mail/2") as gate):
             _read_line(doveadm)  # as doveadm_server_imitate() does
             doveadm.sendall(b"+\n")
             _read_line(doveadm)
@@ -40,29 +42,10 @@ def _read_line(connection):
         pass
 
 
-def _dial(feed, port):
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    context.load_cert_chain(feed.settings["tls.certificate"], feed.settings["tls.key"])
-    context.set_alpn_protocols(["mailquorum-mail/2"])
-    return context.wrap_socket(socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS))
-
-
-def _frame(kind, header=b"", payload=b""):
-    return struct.pack("<IHH", len(header) + len(payload), kind, len(header)) + header + payload
-
-
-def _varint(n):
-    return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + _varint(n >> 7)
-
-
 def _begin(user, cluster):
     """Also asks the copy to follow all deletions at once."""
-    texts = {1: user.encode(), 7: bytes(16), 90: bytes.fromhex(cluster)}
-    numbers = {60: int(time.time() * 1000), 61: 1}
-    return _frame(BEGIN, b"".join(_varint(n << 3 | 2) + _varint(len(text)) + text
-                                  for n, text in texts.items())
-                  + b"".join(_varint(n << 3) + _varint(value) for n, value in numbers.items()))
+    return frame(BEGIN, message({1: user, 7: bytes(16), 60: int(time.time() * 1000), 61: 1,
+                                 90: bytes.fromhex(cluster)}))
 
 
 def _relay(doveadm, gate):
@@ -72,7 +55,7 @@ def _relay(doveadm, gate):
             data = b""
             with contextlib.suppress(ConnectionError):
                 data = doveadm.recv(16384)
-            gate.sendall(_frame(DATA, payload=data) if data else _frame(END))
+            gate.sendall(frame(DATA, payload=data) if data else frame(END))
             inputs = inputs if data else [gate]
             continue
         if not (data := gate.recv(65536)):

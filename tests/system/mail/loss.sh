@@ -142,10 +142,10 @@ feeds_are() { ctl_json ${2:+--node "$2"} feed list | jq -e "[.data.feeds[] | $1]
 stranger_named() { { cluster_ctl feed show mx-beijing || true; } | tr -s ' \n' ' ' | grep 'MQ-FEED-UNASSIGNED .*stranger'; }
 # It has no INBOX, which is another problem.
 assigned() { ctl_json feed show mx-beijing | jq -e '.data.feeds[0].problems | all(.id != "MQ-FEED-UNASSIGNED")'; }
-for node in bj1 sh2 wit1; do
+for node in bj1 sh2; do
     until_ok 30 "feed list on $node" feeds_are '.silent == false and .users >= 1 and .sweep_end != null' "$node"
 done
-ok "every node, the witness too, knows both feeds"
+ok "every data node knows both feeds"
 until_ok 20 "the stranger" stranger_named
 cluster_ctl status >"$D/said"
 if [[ $? -eq 10 ]] && grep -q 'MQ-FEED-UNASSIGNED' "$D/said"; then ok "a user without a shard is a problem in status"; else cat "$D/said"; bad "status"; fi
@@ -251,8 +251,11 @@ ok "the site is gone: each line is true, and what is not listed lies in the wind
 silent() { { cluster_ctl --node sh1 status || true; } | grep 'FEED_SILENT.*mx-beijing'; }
 until_ok 40 "the silent feed is named" silent
 ok "the feed that is silent is named in status"
-cluster_kill wit1
-cluster_start wit1
-told() { ctl_json --node wit1 --local feed list | jq -e '[.data.feeds[] | select(.silent) | .host] == ["mx-beijing"]'; }
+cluster_kill sh2
+cluster_start sh2
+told() {
+    ctl_json --node sh2 --local feed list |
+        jq -e '[.data.feeds[] | select(.silent) | .host] == ["mx-beijing"]'
+}
 until_ok 30 "a node that comes back is told of it" told
 ok "a node that was started since knows of it from the others"

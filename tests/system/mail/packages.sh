@@ -234,14 +234,15 @@ purge_holds() {
     # A non-interactive purge keeps the data and removes the rest.
     on $node 'DEBIAN_FRONTEND=noninteractive apt-get purge -y mailquorumd clusterctl' >"$MQ_TMP/purge" 2>&1 || { tail "$MQ_TMP/purge"; fail "purge"; }
     [[ $(on $node 'ls -A /var/lib/mailquorum | wc -l') -gt 0 ]] || fail "purge deleted data that nobody gave away"
-    found=$(left $node | grep -v '^/var/lib/mailquorum\|^mailquorum:')
+    found=$(left $node | grep -v '^/var/\(lib\|backups\)/mailquorum\|^mailquorum:')
     [[ -z $found ]] && holds "where nobody can answer, purge keeps the data and their owner, and nothing else" || fail "purge left: $found"
     # Somebody answers, on a terminal.
     node=sh1
     # Wait for the question: apt discards earlier input when it takes over the terminal.
     on $node '(for i in {1..120}; do ! grep -q "Delete this node" /run/asked || break; sleep 1; done; sleep 1; echo yes; sleep 2) |
         DEBIAN_FRONTEND=readline TERM=xterm timeout 180 script -qefc "apt-get purge -y mailquorumd clusterctl" /run/asked' >"$MQ_TMP/purge" 2>&1
-    grep -q "Delete this node's data in /var/lib/mailquorum" "$MQ_TMP/purge" || { tail -n 20 "$MQ_TMP/purge"; fail "purge did not ask"; }
+    grep -q "Delete this node's data in /var/" "$MQ_TMP/purge" ||
+        { tail -n 20 "$MQ_TMP/purge"; fail "purge did not ask"; }
     found=$(left $node)
     [[ -z $found ]] && holds "on a terminal purge asks; answered with yes it leaves nothing" || fail "purge, answered with yes, left: $found"
 }

@@ -33,7 +33,7 @@ step three_voters_do_not_become_two
 an_emptied_node_is_replaced_with_the_command_that_status_prints() {
     cluster_kill bj1 && mv "$CLUSTER_DIR"/bj1/{data,old} && cluster_start bj1 && until_ 20 finding DISK_EMPTY &&
         grep -F "$(finding DISK_EMPTY)" "$CLUSTER_DIR/bj1/log" &&
-        refused 'NO each shard' member replace sh1 --ca "$CLUSTER_DIR/ca" --plan &&
+        refused 'NO no shard loses' member replace sh1 --ca "$CLUSTER_DIR/ca" --plan &&
         until_ 20 follow_hint DISK_EMPTY && is_well && voters 3
 }
 step an_emptied_node_is_replaced_with_the_command_that_status_prints

@@ -41,11 +41,15 @@ records() {
 saved_and_destroyed() {
     local node
     cluster_ctl dict set prefs colour green && records >"$D/before" && cluster_ctl snapshot save "$D/snap" || return 1
+    cp -p "$CLUSTER_DIR/bj1/log.key" "$D/kept.key" || return 1
     for node in $CLUSTER_NODES; do cluster_kill "$node" && rm -r "${CLUSTER_DIR:?}/$node"; done
 }
 check it_is_saved_and_destroyed saved_and_destroyed
 
-restore() { "$CLUSTER_BIN/clusterctl" snapshot restore "$1" --from "$2" --out "$D/new" --ca "$D/cluster/ca"; }
+restore() {
+    "$CLUSTER_BIN/clusterctl" snapshot restore "$1" --from "$2" --out "$D/new" \
+        --ca "$D/cluster/ca" --log-key "$D/kept.key"
+}
 CLUSTER_NODES='b9 s9 w9'
 CLUSTER_DIR=$D/new cluster_topology_ five <<<$'b9 beijing data\ns9 shanghai data\nw9 witness witness' >"$D/new.ini"
 refusals() {
@@ -53,6 +57,11 @@ refusals() {
         ! restore "$D/short" "$D/new.ini" && ! restore "$D/snap" "$D/other.ini" && [[ ! -e $D/new ]]
 }
 check a_damaged_file_and_other_shards_are_refused refusals
+without_key() {
+    ! "$CLUSTER_BIN/clusterctl" snapshot restore "$D/snap" --from "$D/new.ini" --out "$D/new" \
+        2>"$D/said" && grep -e --log-key "$D/said" && [[ ! -e $D/new ]]
+}
+check it_needs_the_log_key without_key
 
 restored() {
     restore "$D/snap" "$D/new.ini" >"$D/restored" && cluster_use "$D/new" && [[ ! -e $D/new/w9/shard-1.seed ]] &&

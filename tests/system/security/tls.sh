@@ -19,9 +19,6 @@ suite_begin tls clean_up
 
 cluster_init "$MQ_TMP" three || exit 1
 read -r first second _ <<<"$CLUSTER_NODES"
-list=$MQ_TMP/revoked
-echo '# nobody yet' >"$list"
-sed -i "/^\[tls\]/a revoked = $list" "$CLUSTER_DIR/$first/mailquorumd.conf"
 # shellcheck disable=SC2086 # a list of names
 cluster_start $CLUSTER_NODES
 check the_cluster_is_whole cluster_wait 60
@@ -76,12 +73,10 @@ soon=$(date -u -d '+228 hours' +%Y%m%d%H%M%SZ) # nine days and a half
 certificates() {
     make good "$admin" 20200101 20450101 "$both" "$CLUSTER_DIR/ca" &&
         make soon "$admin" 20200101 "$soon" "$both" "$CLUSTER_DIR/ca" &&
-        make stolen 'mq://operator/mallory?role=admin' 20200101 20450101 "$both" "$CLUSTER_DIR/ca" &&
         make expired "$admin" 20200101 20210101 "$both" "$CLUSTER_DIR/ca" &&
         make early "$admin" 20440101 20450101 "$both" "$CLUSTER_DIR/ca" &&
         make foreign "$admin" 20200101 20450101 "$both" "$C/other" &&
         make alone "$admin" 20200101 20450101 "$both" '' &&
-        make thief 'mq://operator/trudy?role=admin' 20200101 20450101 "$both" "$CLUSTER_DIR/ca" &&
         make mail 'mq://host/mx1?site=s&store=s' 20200101 20450101 "$both" "$CLUSTER_DIR/ca" &&
         make nameless '' 20200101 20450101 "$both" "$CLUSTER_DIR/ca" &&
         make twofold "$admin,mq://node/$second" 20200101 20450101 "$both" "$CLUSTER_DIR/ca" &&
@@ -323,41 +318,7 @@ shows_it() {
 }
 check and_shown_to_who_comes_next shows_it
 
-# ---- a stolen key ----
-
-serial=$(openssl x509 -in "$C/stolen.crt" -noout -serial)
-# One connection of the thief's is open when the list is read: it ends, and is named.
-revoke() {
-    local lines thief code before
-    lines=$(wc -l <"$log")
-    before=$(cat "$CLUSTER_DIR"/*/log | grep -c 'event=peer.disconnected')
-    # shellcheck disable=SC2086
-    client stolen $speak >"$MQ_TMP/thief" 2>&1 &
-    thief=$!
-    for _ in $(seq $((30 * MQ_PATIENCE))); do grep -q 'Verification: OK' "$MQ_TMP/thief" && break; sleep 0.1; done
-    echo "$serial # the laptop" >>"$list"
-    hup 'tls.reloaded' || return 1
-    wait "$thief"
-    code=$?
-    tail -n +$((lines + 1)) "$log" | grep -E "event=connection.revoked .*certificate of operator mallory with serial number ${serial#*=} is revoked" &&
-        [[ $code -ne 124 && $(cat "$CLUSTER_DIR"/*/log | grep -c 'event=peer.disconnected') -eq $before ]]
-}
-# shellcheck disable=SC2086
-{
-    check the_key_that_will_be_stolen_is_let_in let_in stolen $speak
-    check revoked_it_is_cut_off_and_no_peer_is_lost revoke
-    check and_not_let_in_again refused "operator mallory with serial number ${serial#*=} is revoked" client stolen $speak
-    check others_of_its_kind_are let_in good $speak
-}
-misprint() { echo 'stolen.crt' >>"$list"; hup 'tls.reload_refused message=MQ-TLS-FILES.*line 3 is no serial'; }
-check a_list_with_a_misprint_is_not_taken_over misprint
-# shellcheck disable=SC2086
-check and_the_one_before_holds refused 'is revoked' client stolen $speak
-own() { openssl x509 -in "$CLUSTER_DIR/$first/node.crt" -noout -serial >"$list"; hup 'tls.reload_refused message=MQ-TLS-FILES.*is revoked\.'; }
-check a_node_whose_own_certificate_is_revoked_says_so own
-echo "$serial" >"$list"
-
-# ---- revocation after many reloads, beside a broken certificate ----
+# ---- many reloads, and a broken certificate. recovery/revoke has the stolen ones ----
 
 stays=() feed=''
 stay() { # CERTIFICATE: a client that stays until the node ends its connection
@@ -384,21 +345,14 @@ forty_reloads() {
     done
     wait "${stays[-41]}" && serves # its certificates are 40 reloads old
 }
-revoke_beside_a_broken_certificate() {
-    local i
-    stay thief
-    for i in $(seq $((50 * MQ_PATIENCE))); do grep -q connected "$MQ_TMP/stay.thief" && break; sleep 0.1; done
+breaks() {
     echo broken >"$CLUSTER_DIR/$first/node.crt"
-    openssl x509 -in "$C/thief.crt" -noout -serial >>"$list"
-    hup 'tls.reload_refused message=MQ-TLS-FILES' || return 1
-    wait "${stays[-1]}" && grep 'event=connection.revoked .*operator trudy' "$log"
+    hup 'tls.reload_refused message=MQ-TLS-FILES'
 }
 status_says() { timeout 10 "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" status >"$MQ_TMP/status"; grep "$first could not reload its certificates" "$MQ_TMP/status"; }
 check a_connection_ends_with_the_certificate_that_opened_it ends_with_its_certificate
 check forty_reloads_are_taken_over_and_the_oldest_connections_end forty_reloads
-check a_certificate_is_revoked_though_the_new_one_of_the_node_is_broken revoke_beside_a_broken_certificate
-# shellcheck disable=SC2086
-check and_its_owner_not_let_in_again refused 'operator trudy .* is revoked' client thief $speak
+check a_broken_certificate_is_not_taken_over breaks
 check status_names_the_node_with_the_broken_certificate until_ 10 status_says
 status_says_not() { ! status_says; }
 repaired() { reload new-node 'tls.reloaded' && until_ 10 status_says_not; }
@@ -419,7 +373,8 @@ feed_hup() { # EVENT: as hup
 }
 F=$MQ_TMP/feed
 feed_begins() {
-    chmod 711 "$MQ_TMP" && mkdir "$F" && cp "$CLUSTER_CA" "$C/mail.crt" "$C/mail.key" "$F" && : >"$F/revoked" || return 1
+    chmod 711 "$MQ_TMP" && mkdir "$F" && cp "$CLUSTER_CA" "$C/mail.crt" "$C/mail.key" "$F" ||
+        return 1
     [[ $(id -u) -ne 0 ]] || chown -R daemon "$F" || return 1
     cat >"$MQ_TMP/feed.conf" <<CONF
 [feed]
@@ -429,7 +384,6 @@ nodes = $first@$address
 ca = $F/$(basename "$CLUSTER_CA")
 certificate = $F/mail.crt
 key = $F/mail.key
-revoked = $F/revoked
 [postfix]
 enabled = no
 [dovecot]
@@ -442,18 +396,14 @@ CONF
     cat "$feed_log"
     return 1
 }
-feed_revokes() {
+feed_reloads() {
     local i
     for ((i = 0; i < 40; i++)); do feed_hup 'tls.reloaded' >/dev/null || { echo "reload $i"; return 1; }; done
-    openssl x509 -in "$CLUSTER_DIR/$first/node.crt" -noout -serial >"$F/revoked"
     echo broken >"$F/mail.crt"
-    feed_hup 'tls.reload_refused message=MQ-TLS-FILES' || return 1
-    for i in $(seq $((50 * MQ_PATIENCE))); do grep "event=feed.disconnected .*node $first with serial number .* is revoked" "$feed_log" && return; sleep 0.1; done
-    tail "$feed_log"
-    return 1
+    feed_hup 'tls.reload_refused message=MQ-TLS-FILES' && ! grep event=feed.disconnected "$feed_log"
 }
 check a_feed_begins feed_begins
-check after_forty_reloads_it_leaves_a_node_that_is_revoked feed_revokes
+check it_stays_connected_through_forty_reloads_and_a_broken_certificate feed_reloads
 kill "$feed" && wait "$feed"
 feed=''
 

@@ -62,9 +62,9 @@ check all_are_there_again cluster_wait 30
 # ---- what it does for others ----
 
 alone() { cluster_ctl --node wit1 "$@"; }
-check it_tells_its_status until_ 10 alone status
-passes_nothing_on() { ! alone --timeout 2s dict get prefs one --user anna@example.org >"$MQ_TMP/said" 2>&1 && grep 'ask a data node' "$MQ_TMP/said"; }
-check it_passes_nothing_on passes_nothing_on
+check a_data_node_tells_the_status_in_its_place until_ 10 alone status
+passed_on() { alone dict get prefs one --user anna@example.org | grep -xF "$secret"; }
+check and_answers_any_other_request passed_on
 sed "s/^node = .*//; s/^\[cluster\]/&\nnode = wit1@$(cluster_address wit1)\nnode = bj1@$(cluster_address bj1)/" "$CLUSTER_CONF" >"$MQ_TMP/first.conf"
 goes_on() { "$CLUSTER_BIN/clusterctl" --config "$MQ_TMP/first.conf" dict get prefs one --user anna@example.org | grep -xF "$secret"; }
 check clusterctl_goes_on_to_the_next_node goes_on

@@ -222,6 +222,18 @@ unsigned caller_nodes_n(const struct caller *c)
     return 1;
 }
 
+bool caller_met_only_witnesses(const struct caller *c)
+{
+    (void)c;
+    return false;
+}
+
+bool caller_pass_witnesses(struct caller *c)
+{
+    (void)c;
+    return false;
+}
+
 unsigned caller_present(const struct caller *c)
 {
     (void)c;

@@ -129,7 +129,8 @@ static void begin(void)
     shard.name = shard_name;
     screen_init(&screen, "test");
     r.s = &screen;
-    r.site = "beijing";
+    r.sites[0] = "beijing";
+    r.sites[1] = "";
     r.shard = &shard;
     r.now_ms = NOW_MS;
     r.json_queue = json_array();

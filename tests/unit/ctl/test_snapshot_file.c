@@ -9,15 +9,31 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "ctl/setup/snapshot_seal.h"
 #include "tests/lib/check.h"
 
 #define PAGE 4096u
+#define KEY(digit)                \
+    "mailquorum-log-key-1 " digit \
+    "00000000000000000000000000000000000000000000000000000000000000a\n"
 
 static char directory[64], path[80], part[90];
 static uint8_t id[16] = {1, 2, 3}, digest[16] = {9, 8, 7}, pages[4 * PAGE];
 
+static const struct snapshot_visitor nobody;
+static struct seal *keys;
+
+static struct seal *keys_of(const char *text)
+{
+    struct seal *parsed = NULL;
+    struct error e = {0};
+    CHECK_OK(seal_parse(text, strlen(text), &parsed, &e));
+    return parsed;
+}
+
 static void begin(void)
 {
+    keys = keys_of(KEY("1"));
     snprintf(directory, sizeof(directory), "/tmp/mq-snapshot-XXXXXX");
     CHECK(mkdtemp(directory) != NULL);
     snprintf(path, sizeof(path), "%s/f", directory);
@@ -29,6 +45,7 @@ static void begin(void)
 
 static void end(void)
 {
+    seal_free(keys);
     (void)unlink(path);
     CHECK_EQ(access(part, F_OK), -1);
     CHECK_EQ(rmdir(directory), 0);
@@ -44,7 +61,7 @@ static struct snapshot_writer *open_writer(void)
     head.cluster_id = (ProtobufCBinaryData){sizeof(id), id};
     head.cluster_name = name;
     head.taken_ms = 1800000000000;
-    CHECK_OK(snapshot_writer_open(path, &head, &w, &e));
+    CHECK_OK(snapshot_writer_open(path, keys, &head, &w, &e));
     return w;
 }
 
@@ -85,7 +102,8 @@ static void write_two(void)
     CHECK_OK(piece(w, 0, 2 * PAGE, false));
     CHECK_OK(piece(w, 2 * PAGE, PAGE, true));
     CHECK_EQ(access(path, F_OK), -1); /* no name before it is whole */
-    CHECK_OK(snapshot_writer_finish(w, &e));
+    CHECK_OK(snapshot_writer_finish(w, &nobody, &e));
+    CHECK_OK(snapshot_writer_publish(w, path, &e));
     snapshot_writer_free(w);
 }
 
@@ -114,10 +132,9 @@ static void what_was_written_is_read_back(void)
 {
     struct snapshot_visitor v = {.shard = on_shard, .data = on_data};
     struct error e = {0};
-    uint8_t sum[32];
     begin();
     write_two();
-    CHECK_OK(snapshot_file_read(path, &v, sum, &e));
+    CHECK_OK(snapshot_file_read(path, keys, &v, &e));
     CHECK_EQ(shards_n, 2);
     CHECK_EQ(shards[0], 0);
     CHECK_EQ(shards[1], 2);
@@ -127,15 +144,13 @@ static void what_was_written_is_read_back(void)
 
 static void what_is_there_is_whole(void)
 {
-    static const struct snapshot_visitor nobody;
     struct error e = {0};
-    uint8_t sum[32];
-    CHECK_OK(snapshot_file_read(path, &nobody, sum, &e));
+    CHECK_OK(snapshot_file_read(path, keys, &nobody, &e));
 }
 
-static long read_file(uint8_t *to, size_t most)
+static long read_file(const char *name, uint8_t *to, size_t most)
 {
-    FILE *f = fopen(path, "r");
+    FILE *f = fopen(name, "r");
     CHECK(f != NULL);
     long n = (long)fread(to, 1, most, f);
     fclose(f);
@@ -144,12 +159,10 @@ static long read_file(uint8_t *to, size_t most)
 
 static enum status read_with(const uint8_t *data, long size)
 {
-    static const struct snapshot_visitor nobody;
     struct error e = {0};
-    uint8_t sum[32];
     FILE *f = fopen(path, "w");
     CHECK(f != NULL && fwrite(data, 1, (size_t)size, f) == (size_t)size && fclose(f) == 0);
-    enum status s = snapshot_file_read(path, &nobody, sum, &e);
+    enum status s = snapshot_file_read(path, keys, &nobody, &e);
     CHECK_EQ(s == OK, e.text[0] == '\0');
     return s;
 }
@@ -159,7 +172,7 @@ static void any_byte_changed_cut_off_or_added_is_found(void)
     static uint8_t data[8 * PAGE];
     begin();
     write_two();
-    long size = read_file(data, sizeof(data));
+    long size = read_file(path, data, sizeof(data));
     CHECK(size > 4 * (long)PAGE);
     CHECK_OK(read_with(data, size));
     for (long i = 0; i < size; i++) {
@@ -179,6 +192,161 @@ static void any_byte_changed_cut_off_or_added_is_found(void)
     end();
 }
 
+struct pieces { /* of a file; the preface counts as the first */
+    uint8_t data[8 * PAGE];
+    long at[12];
+    unsigned n;
+};
+
+static void cut_into_pieces(const char *name, struct pieces *out)
+{
+    long size = read_file(name, out->data, sizeof(out->data));
+    out->at[0] = 0;
+    out->at[1] = SNAPSHOT_PREFACE_SIZE;
+    for (out->n = 1; out->at[out->n] < size; out->n++) {
+        long at = out->at[out->n];
+        out->at[out->n + 1] = at + SNAPSHOT_PIECE_HEAD_SIZE + get_le32(out->data + at);
+    }
+}
+
+/* In `order`, a digit is a piece of the first file, and a letter from "a" on one of the second. */
+static enum status read_pieces(const struct pieces *first, const struct pieces *second,
+                               const char *order)
+{
+    static uint8_t data[16 * PAGE];
+    long size = 0;
+    for (const char *c = order; *c != '\0'; c++) {
+        const struct pieces *p = *c >= 'a' ? second : first;
+        int i = *c - (*c >= 'a' ? 'a' : '0');
+        memcpy(data + size, p->data + p->at[i], (size_t)(p->at[i + 1] - p->at[i]));
+        size += p->at[i + 1] - p->at[i];
+    }
+    return read_with(data, size);
+}
+
+/* 0 preface, 1 head, 2 and 3 a shard, 4 to 6 a shard, 7 end. Both files have the same content. */
+static void no_piece_can_be_dropped_moved_repeated_or_taken_from_another_file(void)
+{
+    static const char *const forged[] = {"0123457",  "014567",   "01237",      "017",
+                                         "0123456",  "0123",     "01",         "0",
+                                         "01456237", "01234657", "0123234567", "012345677",
+                                         "a1234567", "0b234567", "01cd4567",   "01234f67",
+                                         "0123efgh", "0123456h", "0bcdefgh",   "01234567abcdefgh"};
+    static struct pieces first, second;
+    begin();
+    write_two();
+    cut_into_pieces(path, &first);
+    CHECK_EQ(unlink(path), 0);
+    write_two();
+    cut_into_pieces(path, &second);
+    CHECK_EQ(first.n, 8);
+    CHECK_OK(read_pieces(&first, &second, "01234567"));
+    CHECK_OK(read_pieces(&first, &second, "abcdefgh"));
+    for (size_t i = 0; i < sizeof(forged) / sizeof(forged[0]); i++) {
+        CHECK_EQ(read_pieces(&first, &second, forged[i]), STATUS_CORRUPT);
+    }
+    end();
+}
+
+/* It has the same key, and the same place in the file, as the piece that came instead of it. */
+static void a_piece_that_was_taken_back_cannot_return(void)
+{
+    static struct pieces file, earlier;
+    struct error e = {0};
+    begin();
+    struct snapshot_writer *w = open_writer();
+    begin_shard(w, 0, 2 * PAGE);
+    CHECK_OK(piece(w, 0, PAGE, false));
+    cut_into_pieces(part, &earlier);
+    CHECK_OK(snapshot_writer_undo(w, &e));
+    begin_shard(w, 0, 2 * PAGE);
+    CHECK_OK(piece(w, 0, PAGE, false));
+    CHECK_OK(piece(w, PAGE, PAGE, true));
+    CHECK_OK(snapshot_writer_finish(w, &nobody, &e));
+    cut_into_pieces(part, &file);
+    snapshot_writer_free(w);
+    CHECK_OK(read_pieces(&file, &earlier, "ab2345"));
+    CHECK_EQ(read_pieces(&file, &earlier, "012d45"), STATUS_CORRUPT);
+    CHECK_EQ(read_pieces(&file, &earlier, "01cd45"), STATUS_CORRUPT);
+    end();
+}
+
+static void a_visitor_sees_no_changed_byte(void)
+{
+    static struct pieces file;
+    struct snapshot_visitor v = {.data = on_data};
+    struct error e = {0};
+    begin();
+    write_two();
+    cut_into_pieces(path, &file);
+    file.data[file.at[4] - 1] ^= 1;
+    CHECK_EQ(read_with(file.data, file.at[file.n]), STATUS_CORRUPT);
+    bytes_n = 0;
+    CHECK_EQ(snapshot_file_read(path, keys, &v, &e), STATUS_CORRUPT);
+    CHECK_EQ(bytes_n, 0);
+    end();
+}
+
+static void only_the_key_that_has_sealed_it_opens_it(void)
+{
+    static uint8_t data[8 * PAGE];
+    struct seal *other = keys_of(KEY("2")), *changed = keys_of(KEY("2") KEY("1"));
+    struct error e = {0};
+    uint64_t key_id;
+    begin();
+    write_two();
+    long size = read_file(path, data, sizeof(data));
+    CHECK(memmem(data, (size_t)size, pages, 16) == NULL);
+    CHECK(memmem(data, (size_t)size, "mail-demo", 9) == NULL);
+    CHECK_OK(snapshot_file_key_id(path, &key_id, &e));
+    CHECK_EQ(key_id, seal_id(keys));
+    CHECK_EQ(snapshot_file_read(path, other, &nobody, &e), STATUS_NO_KEY);
+    CHECK_OK(snapshot_file_read(path, changed, &nobody, &e));
+    put_le64(data + SNAPSHOT_MAGIC_SIZE, seal_id(other));
+    CHECK_EQ(read_with(data, size), STATUS_NO_KEY);
+    CHECK_EQ(snapshot_file_read(path, changed, &nobody, &e), STATUS_CORRUPT);
+    seal_free(other);
+    seal_free(changed);
+    end();
+}
+
+static void a_missing_shard_has_no_pages(void)
+{
+    Mq__SnapshotFileShard m = MQ__SNAPSHOT_FILE_SHARD__INIT;
+    struct error e = {0};
+    begin();
+    struct snapshot_writer *w = open_writer();
+    m.state = MQ__SNAPSHOT_STATE__SNAPSHOT_MISSING;
+    CHECK_OK(snapshot_writer_shard(w, &m, &e));
+    CHECK_EQ(piece(w, 0, PAGE, true), STATUS_MALFORMED);
+    m.size = PAGE;
+    CHECK_EQ(snapshot_writer_shard(w, &m, &e), STATUS_MALFORMED);
+    CHECK_OK(snapshot_writer_finish(w, &nobody, &e));
+    snapshot_writer_free(w);
+    end();
+}
+
+static void a_shard_that_would_fill_the_disk_is_not_begun(void)
+{
+    Mq__SnapshotFileShard m = MQ__SNAPSHOT_FILE_SHARD__INIT;
+    struct error e = {0};
+    m.index = 100;
+    m.size = 1ull << 60;
+    m.digest = (ProtobufCBinaryData){sizeof(digest), digest};
+    m.environment = (ProtobufCBinaryData){sizeof(id), id};
+    begin();
+    struct snapshot_writer *w = open_writer();
+    snapshot_writer_keep_free(w, 1);
+    CHECK_EQ(snapshot_writer_shard(w, &m, &e), STATUS_NO_SPACE);
+    m.size = PAGE;
+    snapshot_writer_keep_free(w, 1ull << 60);
+    CHECK_EQ(snapshot_writer_shard(w, &m, &e), STATUS_NO_SPACE);
+    snapshot_writer_keep_free(w, 1);
+    CHECK_OK(snapshot_writer_shard(w, &m, &e));
+    snapshot_writer_free(w);
+    end();
+}
+
 static void nothing_is_overwritten_and_nothing_unfinished_stays(void)
 {
     Mq__SnapshotFileHead head = MQ__SNAPSHOT_FILE_HEAD__INIT;
@@ -189,15 +357,15 @@ static void nothing_is_overwritten_and_nothing_unfinished_stays(void)
     head.cluster_id = (ProtobufCBinaryData){sizeof(id), id};
     head.cluster_name = name;
     struct snapshot_writer *w = open_writer();
-    CHECK_EQ(snapshot_writer_open(path, &head, &second, &e), STATUS_EXISTS); /* .part */
+    CHECK_EQ(snapshot_writer_open(path, keys, &head, &second, &e), STATUS_EXISTS); /* .part */
     begin_shard(w, 0, 2 * PAGE);
     CHECK_OK(piece(w, 0, PAGE, false));
-    CHECK_EQ(snapshot_writer_finish(w, &e), STATUS_INVALID);
+    CHECK_EQ(snapshot_writer_finish(w, &nobody, &e), STATUS_INVALID);
     snapshot_writer_free(w);
     CHECK_EQ(access(part, F_OK), -1);
     CHECK_EQ(access(path, F_OK), -1);
     write_two();
-    CHECK_EQ(snapshot_writer_open(path, &head, &second, &e), STATUS_EXISTS);
+    CHECK_EQ(snapshot_writer_open(path, keys, &head, &second, &e), STATUS_EXISTS);
     end();
 }
 
@@ -208,7 +376,7 @@ static enum status open_again(struct snapshot_writer **out_w, struct error *e)
     head.version = SNAPSHOT_VERSION;
     head.cluster_id = (ProtobufCBinaryData){sizeof(id), id};
     head.cluster_name = name;
-    return snapshot_writer_open(path, &head, out_w, e);
+    return snapshot_writer_open(path, keys, &head, out_w, e);
 }
 
 /* The child is killed with the file open, as a save may be. */
@@ -270,7 +438,7 @@ static void a_file_of_somebody_else_is_not_taken_for_one(void)
     end();
 }
 
-/* In a directory of all users anybody may have made it, to read what is written. */
+/* In a directory of all users anybody may have made it, to change the snapshot later. */
 static void a_file_that_others_may_read_gets_no_snapshot(void)
 {
     struct snapshot_writer *w = NULL;
@@ -331,7 +499,7 @@ static void a_shard_that_could_not_be_read_back_is_not_written(void)
     }
     CHECK_OK(snapshot_writer_shard(w, &good, &e));
     CHECK_OK(piece(w, 0, PAGE, true));
-    CHECK_OK(snapshot_writer_finish(w, &e));
+    CHECK_OK(snapshot_writer_finish(w, &nobody, &e));
     snapshot_writer_free(w);
     end();
 }
@@ -340,6 +508,12 @@ CHECK_MAIN
 {
     RUN(what_was_written_is_read_back);
     RUN(any_byte_changed_cut_off_or_added_is_found);
+    RUN(no_piece_can_be_dropped_moved_repeated_or_taken_from_another_file);
+    RUN(a_piece_that_was_taken_back_cannot_return);
+    RUN(a_visitor_sees_no_changed_byte);
+    RUN(only_the_key_that_has_sealed_it_opens_it);
+    RUN(a_missing_shard_has_no_pages);
+    RUN(a_shard_that_would_fill_the_disk_is_not_begun);
     RUN(nothing_is_overwritten_and_nothing_unfinished_stays);
     RUN(what_a_killed_save_has_left_is_begun_again);
     RUN(a_file_of_somebody_else_is_not_taken_for_one);

@@ -203,12 +203,12 @@ static void a_certificate_may_end_while_its_session_goes_on(void)
     tls_context_free(node);
 }
 
-static void read_list_of(struct revoked *list, const struct tls_context *c)
+static void revoke_owner_of(struct revoked *list, const struct tls_context *c)
 {
-    FILE *f = fopen(in_dir(5, "revoked"), "w");
-    CHECK(f != NULL && fprintf(f, "serial=%s\n", tls_context_identity(c)->serial) > 8);
-    CHECK(fclose(f) == 0);
-    CHECK_OK(revoked_read(paths[5], list, &problem));
+    struct tls_identity i = *tls_context_identity(c);
+    list->n = 0;
+    CHECK_OK(revoked_add(
+        list, &(Mq__Revocation){.kind = i.kind, .name = i.name, .before_ms = i.issued_ms + 1000}));
 }
 
 static void a_revoked_certificate_is_refused_by_both_sides_and_named(void)
@@ -217,7 +217,7 @@ static void a_revoked_certificate_is_refused_by_both_sides_and_named(void)
     struct tls_context *other = context_of("ca", "ca", request_of(TLS_OPERATOR, "li"));
     struct tls_context *stolen = context_of("ca", "ca", request_of(TLS_OPERATOR, "wang"));
     char text[TLS_REVOKED_TEXT_SIZE], why[TLS_REVOKED_TEXT_SIZE];
-    struct revoked list = {0};
+    static struct revoked list;
     struct link l, m;
     CHECK_OK(tls_context_revoke(node, &list, &problem));
     CHECK_OK(tls_context_revoke(stolen, &list, &problem));
@@ -227,7 +227,7 @@ static void a_revoked_certificate_is_refused_by_both_sides_and_named(void)
     settle(&l, 1000);
     settle(&m, 1000);
     CHECK(!tls_revoked(l.server, text));
-    read_list_of(&list, stolen);
+    revoke_owner_of(&list, stolen);
     CHECK(tls_revoked(l.server, why)); /* also who is connected already */
     CHECK(strncmp(why, "the certificate of operator wang with serial number ", 52) == 0);
     CHECK(!tls_revoked(m.server, text));
@@ -239,7 +239,7 @@ static void a_revoked_certificate_is_refused_by_both_sides_and_named(void)
     tls_context_free(stolen);
     tls_context_free(node);
     node = context_of("ca", "ca", request_of(TLS_NODE, "bj2"));
-    read_list_of(&list, node);
+    revoke_owner_of(&list, node);
     link_open(&l, other, node, client_alpns);
     settle(&l, 1000);
     CHECK_EQ(l.client_status, STATUS_TLS);
@@ -247,7 +247,6 @@ static void a_revoked_certificate_is_refused_by_both_sides_and_named(void)
     CHECK_STR_EQ(tls_error_text(l.server), "the other side refused: certificate revoked");
     tls_context_free(other); /* its session keeps it */
     link_close(&l);
-    revoked_deinit(&list);
     tls_context_free(node);
 }
 
@@ -346,12 +345,8 @@ static void our_own_certificate_is_warned_of_in_its_last_thirty_days(void)
     CHECK(!cert_warning(&own, 70 * UINT64_C(86400000), text));
     CHECK_STR_EQ(text, "");
     CHECK(cert_warning(&own, 70 * UINT64_C(86400000) + 1, text));
-    CHECK(strstr(text, "cert issue operator wang --role admin where") != NULL);
+    CHECK(strstr(text, "cert renew where") != NULL);
     CHECK(cert_warning(&own, 200 * UINT64_C(86400000), text));
-    own = (struct tls_identity){
-        .kind = TLS_HOST, .name = "mx1", .site = "a", .store = "b", .expires_ms = 1};
-    CHECK(cert_warning(&own, 0, text));
-    CHECK(strstr(text, "cert issue host mx1 --site a --store b where") != NULL);
 }
 
 static void nothing_is_written_over(void)

@@ -100,11 +100,11 @@ static void voters_that_survive_less_than_one_thinks_are_refused(void)
                  "does not survive the loss of site x: 2 of its 3 voters are there") != NULL);
 }
 
-static void a_standby_votes_nowhere_and_holds_the_directory(void)
+static void a_standby_votes_nowhere_and_holds_all_shards(void)
 {
     CHECK_OK(parse(HEAD THREE NODE("sg1", "singapore", "standby", "9") SHARD));
     CHECK_EQ(t->shards[0].members.n, 4);
-    CHECK_EQ(t->shards[1].members.n, 3);
+    CHECK_EQ(t->shards[1].members.n, 4);
     CHECK_EQ(t->warnings_n, 0);
 }
 
@@ -232,7 +232,7 @@ CHECK_MAIN
     RUN(with_an_install_directory_each_node_has_a_machine_of_its_own);
     RUN(two_nodes_of_one_machine_with_one_socket_are_warned_about);
     RUN(voters_that_survive_less_than_one_thinks_are_refused);
-    RUN(a_standby_votes_nowhere_and_holds_the_directory);
+    RUN(a_standby_votes_nowhere_and_holds_all_shards);
     RUN(names_and_addresses_must_be_what_they_are_for);
     RUN(slips_are_named_with_line_and_suggestion);
     RUN(a_site_has_one_mail_host_unless_they_are_named);

@@ -45,7 +45,7 @@ static void one_that_is_not_there_is_missed_only_if_the_file_names_it(void)
 static void settings_for_copying_are_checked(void)
 {
     CHECK_OK(load("enabled = no\n[copy]\nto = b@mx2:7411\nbusy_hours = 22:30-06:00"));
-    CHECK_STR_EQ(config.copy_store, "b");
+    CHECK_STR_EQ(config.copies[COPY_PARTNER].store, "b");
     CHECK_EQ(config.busy_from_minute, 1350);
     CHECK_EQ(load("enabled = no\n[copy]\nto = mx2:7411"), STATUS_INVALID);
     CHECK_EQ(load("enabled = no\n[copy]\nbusy_hours = 8-18"), STATUS_INVALID);

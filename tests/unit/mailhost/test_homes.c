@@ -180,17 +180,29 @@ static void a_gate_that_has_closed_stays_closed_after_a_restart_without_the_node
     end();
 }
 
-static void only_root_binds_a_feed_to_another_cluster_and_the_homes_stay(void)
+static void a_feed_stays_with_the_recovered_cluster_although_its_file_names_the_old_one(void)
+{
+    begin();
+    write_out();
+    CHECK_OK(restart(first));
+    homes_bind(&homes, &second);
+    write_out();
+    CHECK_OK(restart(first));
+    CHECK(uuid_equal(&config.cluster, &second) && homes.recovered);
+    end();
+}
+
+static void root_binds_a_feed_to_another_cluster_and_the_homes_stay(void)
 {
     begin();
     homes_keep_partner(&homes, "beijing@mx1:7411", 7);
     record_says("anna", row_of("shanghai", 2, "", 30));
     write_out();
     CHECK_OK(restart((struct uuid){0}));
-    homes_bind(&homes, &second);
     CHECK(uuid_equal(&config.cluster, &first));
     CHECK_EQ(homes.partner_version, 7);
     CHECK_OK(restart(second));
+    CHECK(!homes.recovered);
     record_says("anna", row_of("beijing", 1, "", 10));
     write_out();
     CHECK_EQ(admit("anna"), MAIL_END_NOT_HOME);
@@ -274,7 +286,8 @@ CHECK_MAIN
     RUN(a_home_changes_only_for_a_higher_generation);
     RUN(a_run_is_admitted_when_its_home_is_synced_and_then_without_the_nodes);
     RUN(a_gate_that_has_closed_stays_closed_after_a_restart_without_the_nodes);
-    RUN(only_root_binds_a_feed_to_another_cluster_and_the_homes_stay);
+    RUN(a_feed_stays_with_the_recovered_cluster_although_its_file_names_the_old_one);
+    RUN(root_binds_a_feed_to_another_cluster_and_the_homes_stay);
     RUN(a_line_that_a_crash_has_cut_is_dropped_and_other_damage_stops_the_start);
     RUN(nothing_new_is_admitted_while_the_file_cannot_be_written);
     RUN(one_more_of_100000_users_costs_one_line);

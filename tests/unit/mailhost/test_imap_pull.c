@@ -290,7 +290,7 @@ static void a_record_that_counts_otherwise_is_compared_whole(void)
     CHECK(!report_count_differs(&place, 5, 0));
     CHECK(!report_count_differs(&place, 4, 1)); /* no full comparison settled it */
     CHECK(report_count_differs(&place, 5, 1));
-    place.counted = false; /* a copy has what its leader has, or less */
+    place.counted = false; /* the answer had no numbers */
     CHECK(!report_count_differs(&place, 4, 0));
     place = (struct report_place){.counted = true, .messages = 5, .next_uid = 3};
     CHECK(!report_count_differs(&place, 4, 0));

@@ -15,6 +15,7 @@ struct situation {
     bool named; /* a run has named the folder as deleted */
     uint32_t uidvalidity, unreadable;
     uint64_t messages, held, deleted, sole, missing_ms, deleted_ms;
+    uint64_t third_alone; /* messages that only a third store has */
     enum prune_work work;
     bool waits;
 };
@@ -22,7 +23,8 @@ struct situation {
 static void judge(const struct situation *x)
 {
     Mq__StoreCursor home = MQ__STORE_CURSOR__INIT, copy = MQ__STORE_CURSOR__INIT;
-    Mq__StoreCursor *stores[] = {&home, &copy};
+    Mq__StoreCursor third = {.store = "third", .present = true, .sole_messages = x->third_alone};
+    Mq__StoreCursor *stores[] = {&home, &copy, &third};
     Mq__Mailbox m = MQ__MAILBOX__INIT;
     struct prune_plan p = {
         .home = "beijing", .copy = "shanghai", .bounds = {DELETED, GAINED}, .home_ms = 5000};
@@ -40,10 +42,12 @@ static void judge(const struct situation *x)
     copy.sole_messages = x->sole;
     copy.missing_ms = x->missing_ms;
     m.stores = stores;
-    m.n_stores = 2;
+    m.n_stores = x->third_alone > 0 ? 3 : 2;
     copy.messages = x->messages;
     home.damaged = x->unreadable;
-    m.messages = x->messages + (x->missing_ms != 0);
+    home.messages = x->messages + (x->missing_ms != 0);
+    m.messages = home.messages + x->third_alone;
+    copy.missing_ms = x->third_alone > 0 ? 1 : copy.missing_ms;
     m.held_messages = x->held;
     m.deleted_ms = x->deleted_ms;
     if (prune_judge(&p, &seen, &m) != x->work || p.waits != x->waits) {
@@ -60,6 +64,8 @@ static void a_mailbox_is_judged_by_the_record(void)
         {"perhaps never reported", .sole = 1, .work = PRUNE_MESSAGES},
         {"the home does not lead yet", .deleted = 1, .copy_leads = true},
         {"a gain is not copied", .missing_ms = GAINED, .waits = true},
+        {"a third store has stray mail", .third_alone = 2},
+        {"and a gain is not copied", .third_alone = 2, .missing_ms = 1, .waits = true},
         {"a later gain is not copied", .missing_ms = GAINED + 1},
         {"a new folder is not copied", .no_copy = true, .messages = 1, .waits = true},
         {"an empty one is not", .no_copy = true},

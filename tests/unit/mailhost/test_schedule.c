@@ -1,6 +1,7 @@
 /* The copier's decisions, with a clock that the tests move. */
 #include "mailhost/copy/schedule.h"
 
+#include "base/cluster_settings.h"
 #include "tests/lib/check.h"
 
 #define LANES 4u
@@ -366,8 +367,74 @@ static void the_home_undeletes_its_own_kept_mail_before_it_asks_the_copy(void)
     CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_RESTORE);
 }
 
+static void the_third_store_yields_to_the_partner_and_that_is_no_failure(void)
+{
+    begin();
+    li->partner = anna; /* Li stands for Anna's row of the third store */
+    mark(li, COPY_CHANGED);
+    uint64_t since_ms = now_ms;
+    CHECK(next_run() == li);
+    pass(10 * SCHEDULE_YIELD_MS);
+    CHECK(!schedule_must_yield(li, &runs[1], now_ms));
+    mark(anna, COPY_CHANGED);
+    CHECK(next_run() == anna);
+    pass(10 * SCHEDULE_YIELD_MS); /* the partner's gate does not answer */
+    CHECK(!schedule_must_yield(li, &runs[1], now_ms));
+    anna->agreed_ms = now_ms;
+    CHECK(!schedule_must_yield(li, &runs[1], now_ms + SCHEDULE_YIELD_MS - 1));
+    pass(SCHEDULE_YIELD_MS);
+    CHECK(schedule_must_yield(li, &runs[1], now_ms) &&
+          !schedule_must_yield(anna, &runs[0], now_ms));
+    runs[1].yielded = true;
+    end_run(li, MAIL_END_LOST, true);
+    CHECK(li->failures == 0 && li->behind_ms == since_ms && next_run() == NULL);
+    end_run(anna, MAIL_END_DONE, true);
+    pass(SCHEDULE_YIELD_MS);
+    CHECK(next_run() == li);
+    end_run(li, MAIL_END_DONE, true);
+    CHECK_EQ(li->behind_ms, 0);
+}
+
+/* The record has 10 messages. */
+static struct copy_facts facts_of_three(uint64_t at_home, uint64_t at_copy, uint64_t third_alone,
+                                        const char *repair_store)
+{
+    Mq__StoreCursor stores[] = {
+        {.store = "home", .present = true, .messages = at_home, .missing_ms = 1},
+        {.store = "copy", .present = true, .messages = at_copy, .missing_ms = 1},
+        {.store = "third", .present = true, .messages = 10, .sole_messages = third_alone}};
+    Mq__Mailbox m = {.name = "INBOX",
+                     .messages = 10,
+                     .n_stores = 3,
+                     .stores = (Mq__StoreCursor *[]){&stores[0], &stores[1], &stores[2]}};
+    Mq__Home home = {.store = "home",
+                     .repair = repair_store != NULL ? REPAIR_RESTORE : REPAIR_NONE,
+                     .repair_store = (char *)(uintptr_t)repair_store};
+    Mq__QueryResult page = {
+        .applied_ms = 100000, .home = &home, .n_mailboxes = 1, .mailboxes = (Mq__Mailbox *[]){&m}};
+    struct copy_facts f = {.home = "home", .copy = "copy", .third = "third", .to = COPY_PARTNER};
+    schedule_take_page(&f, &page);
+    return f;
+}
+
+static void a_third_store_hides_no_difference_of_the_other_two(void)
+{
+    struct copy_facts f = facts_of_three(10, 8, 0, NULL);
+    CHECK(f.lacks && !f.strays);
+    f = facts_of_three(8, 10, 0, NULL);
+    CHECK(!f.lacks && f.old_strays);
+    f = facts_of_three(8, 8, 2, NULL);
+    CHECK(!f.lacks && !f.strays);
+    f = facts_of_three(8, 8, 2, "third");
+    CHECK(f.held && f.ordered.kind == REPAIR_NONE);
+    f = facts_of_three(8, 8, 2, "");
+    CHECK(!f.held && f.ordered.kind == REPAIR_RESTORE);
+}
+
 CHECK_MAIN
 {
+    RUN(the_third_store_yields_to_the_partner_and_that_is_no_failure);
+    RUN(a_third_store_hides_no_difference_of_the_other_two);
     RUN(changes_during_a_run_lead_to_one_more);
     RUN(long_runs_take_a_quarter_of_the_lanes);
     RUN(a_user_counts_as_copied_only_while_no_change_waits);

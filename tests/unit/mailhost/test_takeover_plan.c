@@ -72,7 +72,8 @@ static void the_new_numbers_leave_room_for_mail_that_was_never_reported(void)
         {UINT32_MAX, 6, UINT32_MAX},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
-        CHECK_EQ(takeover_plan_number(rows[i].own, rows[i].others, UINT32_MAX), rows[i].next);
+        CHECK_EQ(takeover_plan_number(rows[i].own, rows[i].others, TAKEOVER_ROOM, UINT32_MAX),
+                 rows[i].next);
     }
 }
 

@@ -562,8 +562,23 @@ static void only_a_look_that_finds_nothing_is_in_vain(void)
     CHECK(!visit_in_vain(&v));
 }
 
+static void a_number_of_messages_that_no_modseq_explains_is_a_change(void)
+{
+    const struct feed_mailbox m = {
+        .cursor = {.uidvalidity = 7, .uidnext = 11, .modseq = 2}, .messages = 9, .present = true};
+    struct listing_row row = {.messages = 9, .uidvalidity = 7, .uidnext = 11, .highestmodseq = 2};
+    CHECK(!roster_differs(&m, &row, 0));
+    row.messages = 10;
+    CHECK(roster_differs(&m, &row, 0));
+    row.messages = 8;
+    CHECK(roster_differs(&m, &row, 0));
+    row.highestmodseq = 3; /* an ordinary expunge needs no full comparison */
+    CHECK(!roster_miscounts(&m, &row));
+}
+
 CHECK_MAIN
 {
+    RUN(a_number_of_messages_that_no_modseq_explains_is_a_change);
     RUN(only_a_look_that_finds_nothing_is_in_vain);
     RUN(what_a_busy_cluster_does_not_take_is_sent_again);
     RUN(a_mailbox_that_cannot_be_listed_leaves_its_user_unreported);

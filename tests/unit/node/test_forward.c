@@ -4,11 +4,14 @@
 #include <string.h>
 
 #include "proto/net/loop.h"
+#include "node/data/layout.h"
 #include "node/self.h"
 #include "tests/lib/check.h"
 
 static struct loop loop;
-static struct self self = {.loop = &loop};
+static struct layout layout = {.nodes = {{.node = 2}, {.node = 3, .role = ROLE_WITNESS}},
+                               .nodes_n = 2};
+static struct self self = {.loop = &loop, .layout = &layout};
 static struct service service;
 static struct request request;
 static unsigned done;

@@ -167,12 +167,12 @@ static void each_predicate_of_a_candidate_fails_by_itself(void)
     }
 }
 
-static void a_witness_may_lead_the_directory_and_no_mail(void)
+static void a_witness_may_lead_no_shard(void)
 {
     struct candidate c;
     world(SH1);
     candidate_seen(&w.o, &w.shards[SHARD_DIR], replica(SHARD_DIR, WIT1), &c);
-    CHECK(candidate_may_lead(&c));
+    CHECK(!candidate_may_lead(&c));
     candidate_seen(&w.o, &w.shards[SHARD_BJ], replica(SHARD_BJ, WIT1), &c);
     CHECK(!candidate_may_lead(&c));
 }
@@ -260,7 +260,7 @@ CHECK_MAIN
     RUN(a_shard_that_could_go_home_says_why_it_waits);
     RUN(without_a_quorum_nobody_is_said_to_lead);
     RUN(each_predicate_of_a_candidate_fails_by_itself);
-    RUN(a_witness_may_lead_the_directory_and_no_mail);
+    RUN(a_witness_may_lead_no_shard);
     RUN(smaller_clusters_survive_what_they_can);
     RUN(a_site_and_the_witness_together_are_judged_apart);
     RUN(the_weakest_shard_counts);

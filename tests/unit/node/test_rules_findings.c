@@ -49,9 +49,9 @@ static void of_the_feeds_certificates_the_first_to_end_is_named(void)
     CHECK_STR_EQ(found(FINDING_CERT_EXPIRES)->text,
                  "the certificate of the feed on mx2 expires in 3d. The certificate of 1 more "
                  "feed expires soon");
-    CHECK_STR_EQ(found(FINDING_CERT_EXPIRES)->next,
-                 "clusterctl cert issue host mx2 --site beijing --store b, install the certificate "
-                 "there, then systemctl reload mailfeed");
+    CHECK_STR_EQ(
+        found(FINDING_CERT_EXPIRES)->next,
+        "clusterctl cert renew, install the certificate on mx2, then systemctl reload mailfeed");
 }
 
 static void a_node_without_room_names_who_takes_it(void)

@@ -53,7 +53,8 @@ static void give_problems(enum problem_kind kind, unsigned n, const char *object
 
 static void mail_is_safe_only_where_it_is_known_to_exist_twice(void)
 {
-    static const char unknown[] = "it is not known now how much mail exists at one site only";
+    static const char unknown[] =
+        "it is not known now how much mail is held, or exists at one site only";
     static const struct {
         bool quorum, second_known;
         unsigned sites, feeds, first, second;
@@ -281,7 +282,8 @@ static void the_summary_speaks_of_mail_and_then_of_the_worst_finding(void)
         {0, true, false, false, false, SEVERITY_OK,
          "all recorded mail exists at two sites or more, as of 2.00s ago. The cluster is well"},
         {0, false, false, false, true, SEVERITY_BLUE,
-         "it is not known now how much mail exists at one site only. The cluster is well"},
+         "it is not known now how much mail is held, or exists at one site only. The cluster is "
+         "well"},
         {0, true, true, false, false, SEVERITY_YELLOW, "FEED_SILENT: the feed of store beijing"},
         {0, false, true, false, false, SEVERITY_YELLOW, "FEED_SILENT: "},
         {2, true, true, true, true, SEVERITY_ORANGE,

@@ -483,8 +483,8 @@ static void writes_that_are_refused_are_told_with_the_reason(void)
     CHECK(strstr(found(FINDING_WRITES_REFUSED)->next, "unprotected_writes yes --plan") != NULL);
 }
 
-/* The directory's witness keeps the state: it is a source itself. */
-static void the_directory_is_not_lost_with_what_its_witness_cut(void)
+/* The witness has the state of the directory, but no node takes it from there. */
+static void the_directory_too_is_lost_with_what_its_witness_cut(void)
 {
     world(SH1);
     witness_cut_at(4000);
@@ -493,8 +493,8 @@ static void the_directory_is_not_lost_with_what_its_witness_cut(void)
         *replica(SHARD_BJ, i) = *replica(SHARD_SH, i);
     }
     judge();
-    CHECK_EQ(w.verdict.survival.site[BJ1], SITE_LOSS_SERVES);
-    CHECK(found(FINDING_SOLE_SITE) == NULL);
+    CHECK(w.verdict.survival.site[BJ1] != SITE_LOSS_SERVES);
+    CHECK(found(FINDING_SOLE_SITE) != NULL);
 }
 
 static void a_standby_is_not_asked_for_where_voters_are_missing(void)
@@ -506,9 +506,10 @@ static void a_standby_is_not_asked_for_where_voters_are_missing(void)
     gone(WIT1, 60000, ANSWER_TIMEOUT);
     w.o.quorum = false;
     judge();
-    CHECK_STR_EQ(w.verdict.next,
-                 "bring back ANY 1 of bj1 wit1, or repair the network to them. The cluster then "
-                 "heals by itself, and nothing is lost");
+    CHECK_STR_EQ(
+        w.verdict.next,
+        "bring back ANY 1 of bj1 wit1, or repair the network to them. The cluster then "
+        "heals by itself, and nothing is lost. If they are lost for good: clusterctl recover");
 }
 
 static void what_to_do_is_said_and_what_not_to_do(void)
@@ -523,9 +524,10 @@ static void what_to_do_is_said_and_what_not_to_do(void)
     world(SH1);
     witness_and_site_lost();
     judge();
-    CHECK_STR_EQ(w.verdict.next,
-                 "bring back ANY 1 of bj1 bj2 wit1, or repair the network to them. The cluster "
-                 "then heals by itself, and nothing is lost");
+    CHECK_STR_EQ(
+        w.verdict.next,
+        "bring back ANY 1 of bj1 bj2 wit1, or repair the network to them. The cluster "
+        "then heals by itself, and nothing is lost. If they are lost for good: clusterctl recover");
 }
 
 #define HEALS ". The shard then heals by itself, and nothing is lost"
@@ -560,7 +562,7 @@ static void a_shard_without_enough_voters_is_lost_and_says_whom_it_needs(void)
         replica_is(SHARD_BJ, i, SHARD_AMNESIA);
     }
     CHECK_STR_EQ(lost_next(),
-                 "keep every disk and ask for help with the logs: the replicas on bj1 "
+                 "keep every disk, and run clusterctl recover on a data node: the replicas on bj1 "
                  "bj2 sh1 may not vote again");
     for (unsigned i = BJ1; i <= SH2; i++) {
         replica_is(SHARD_BJ, i, SHARD_STOPPED);
@@ -752,7 +754,7 @@ CHECK_MAIN
     RUN(one_replica_that_can_go_on_is_enough);
     RUN(a_replica_that_keeps_up_is_not_behind_the_witness);
     RUN(writes_that_are_refused_are_told_with_the_reason);
-    RUN(the_directory_is_not_lost_with_what_its_witness_cut);
+    RUN(the_directory_too_is_lost_with_what_its_witness_cut);
     RUN(a_standby_is_not_asked_for_where_voters_are_missing);
     RUN(what_to_do_is_said_and_what_not_to_do);
     RUN(a_shard_without_enough_voters_is_lost_and_says_whom_it_needs);

@@ -1,103 +1,74 @@
-/* Tests the list of revoked certificates: which input it accepts, and that it mistakes no entry for
- * another. */
+/* Tests which certificates the list of revoked ones covers, and that it only grows. */
 #include "proto/revoked.h"
 
 #include <stdio.h>
 
 #include "tests/lib/check.h"
 
-static struct error problem;
+static struct revoked list;
 
-static enum status parse(const char *text, struct revoked *r)
+static enum status add(uint32_t kind, const char *name, uint64_t before_ms)
 {
-    *r = (struct revoked){0};
-    return revoked_parse(text, strlen(text), r, &problem);
+    Mq__Revocation r = {.kind = kind, .name = (char *)(uintptr_t)name, .before_ms = before_ms};
+    return revoked_add(&list, &r);
 }
 
-static void serials_are_read_as_openssl_prints_them(void)
+static bool has(enum tls_identity_kind kind, const char *name, uint64_t issued_ms)
 {
-    struct revoked r;
-    CHECK_OK(
-        parse("# stolen laptop\nserial=7F00AB\r\n\n  0a # "
-              "wang\n00000000000000000000000000000000000000000000000001",
-              &r));
-    CHECK_EQ(r.n, 3);
-    CHECK(revoked_has(&r, (const uint8_t *)"\x7f\x00\xab", 3));
-    CHECK(revoked_has(&r, (const uint8_t *)"\x00\x7f\x00\xab", 4));
-    CHECK(revoked_has(&r, (const uint8_t *)"\x0a", 1));
-    CHECK(revoked_has(&r, (const uint8_t *)"\x01", 1));
-    CHECK(!revoked_has(&r, (const uint8_t *)"\x7f\x00\xac", 3));
-    CHECK(!revoked_has(&r, (const uint8_t *)"\x7f\x00", 2));
-    CHECK(!revoked_has(&r, (const uint8_t *)"\xab", 1));
-    CHECK(!revoked_has(&r, (const uint8_t *)"", 0));
-    revoked_deinit(&r);
+    struct tls_identity i = {.kind = kind, .issued_ms = issued_ms};
+    snprintf(i.name, sizeof(i.name), "%s", name);
+    return revoked_has(&list, &i);
 }
 
-static void the_longest_serial_fits_and_no_longer_one(void)
+static void only_the_older_certificates_of_that_holder_are_revoked(void)
 {
-    struct revoked r;
-    uint8_t longest[21];
-    memset(longest, 0xff, sizeof(longest));
-    CHECK_OK(parse("ffffffffffffffffffffffffffffffffffffffff", &r));
-    CHECK(revoked_has(&r, longest, 20));
-    CHECK(!revoked_has(&r, longest, 21));
-    CHECK(!revoked_has(&r, longest, 19));
-    revoked_deinit(&r);
-    CHECK_EQ(parse("1ffffffffffffffffffffffffffffffffffffffff", &r), STATUS_INVALID);
+    list.n = 0;
+    CHECK(!has(TLS_HOST, "mx1", 0));
+    CHECK_OK(add(TLS_HOST, "mx1", 5000));
+    CHECK(has(TLS_HOST, "mx1", 4000));
+    CHECK(!has(TLS_HOST, "mx1", 5000));
+    CHECK(!has(TLS_HOST, "mx10", 4000));
+    CHECK(!has(TLS_NODE, "mx1", 4000));
 }
 
-static void an_empty_list_revokes_nothing(void)
+static void an_older_entry_takes_nothing_back(void)
 {
-    struct revoked r;
-    CHECK_OK(parse("", &r));
-    CHECK(!revoked_has(&r, (const uint8_t *)"\x01", 1));
-    revoked_deinit(&r);
-    struct revoked none = {0};
-    CHECK(!revoked_has(&none, (const uint8_t *)"\x01", 1));
+    list.n = 0;
+    CHECK_OK(add(TLS_NODE, "wit1", 5000));
+    CHECK_EQ(add(TLS_NODE, "wit1", 3000), STATUS_EXISTS);
+    CHECK(has(TLS_NODE, "wit1", 4000));
+    CHECK_OK(add(TLS_NODE, "wit1", 7000));
+    CHECK(has(TLS_NODE, "wit1", 6000));
+    CHECK_EQ(list.n, 1);
 }
 
-static void a_line_that_is_none_makes_the_list_unusable(void)
+static void what_no_certificate_can_name_is_refused(void)
 {
-    static const char *const lines[] = {
-        "0a\nwang\n", "0x0a", "0a 0b", "serial=", "0", "0a:0b", "-1"};
-    struct revoked r;
-    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
-        CHECK_EQ(parse(lines[i], &r), STATUS_INVALID);
-        CHECK(r.serials == NULL);
+    char name[NAME_MAX_BYTES + 2];
+    snprintf(name, sizeof(name), "%0*d", NAME_MAX_BYTES + 1, 0);
+    CHECK_EQ(add(TLS_NOBODY, "li", 1), STATUS_INVALID);
+    CHECK_EQ(add(TLS_OPERATOR + 1, "li", 1), STATUS_INVALID);
+    CHECK_EQ(add(TLS_OPERATOR, "", 1), STATUS_INVALID);
+    CHECK_EQ(add(TLS_OPERATOR, "li\thome", 1), STATUS_INVALID);
+    CHECK_EQ(add(TLS_OPERATOR, name, 1), STATUS_INVALID);
+}
+
+static void a_full_list_takes_no_new_name_but_a_later_time(void)
+{
+    char name[16];
+    list.n = 0;
+    for (unsigned i = 0; i < REVOKED_MAX; i++) {
+        snprintf(name, sizeof(name), "n%u", i);
+        CHECK_OK(add(TLS_OPERATOR, name, 1000));
     }
-    CHECK_EQ(parse(lines[0], &r), STATUS_INVALID);
-    CHECK(strstr(problem.text, "line 2 ") != NULL);
-}
-
-static void more_than_fit_are_refused(void)
-{
-    static char text[2 * (REVOKED_MAX + 1) + 1];
-    struct revoked r;
-    for (unsigned i = 0; i <= REVOKED_MAX; i++) {
-        memcpy(text + 2 * i, "1\n", 2);
-    }
-    CHECK_EQ(parse(text, &r), STATUS_TOO_BIG);
-    text[2 * REVOKED_MAX] = '\0';
-    CHECK_OK(parse(text, &r));
-    revoked_deinit(&r);
-}
-
-static void a_list_that_cannot_be_read_leaves_the_one_before(void)
-{
-    struct revoked r;
-    const uint8_t serial = 0x5a;
-    CHECK_OK(parse("5A\n", &r));
-    CHECK_EQ(revoked_read("/nonexistent", &r, &problem), STATUS_NOT_FOUND);
-    CHECK(revoked_has(&r, &serial, 1));
-    revoked_deinit(&r);
+    CHECK_EQ(add(TLS_OPERATOR, "li", 1000), STATUS_FULL);
+    CHECK_OK(add(TLS_OPERATOR, "n7", 2000));
 }
 
 CHECK_MAIN
 {
-    RUN(serials_are_read_as_openssl_prints_them);
-    RUN(the_longest_serial_fits_and_no_longer_one);
-    RUN(an_empty_list_revokes_nothing);
-    RUN(a_line_that_is_none_makes_the_list_unusable);
-    RUN(more_than_fit_are_refused);
-    RUN(a_list_that_cannot_be_read_leaves_the_one_before);
+    RUN(only_the_older_certificates_of_that_holder_are_revoked);
+    RUN(an_older_entry_takes_nothing_back);
+    RUN(what_no_certificate_can_name_is_refused);
+    RUN(a_full_list_takes_no_new_name_but_a_later_time);
 }

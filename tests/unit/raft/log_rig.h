@@ -169,7 +169,7 @@ __attribute__((unused)) static uint64_t rig_append(struct rig *r, shard_id shard
     struct log_new_entry entries[64] = {0};
     CHECK(n <= 64);
     for (uint32_t i = 0; i < n; i++) {
-        entries[i] = (struct log_new_entry){term, ENTRY_COMMAND, NULL};
+        entries[i] = (struct log_new_entry){term, ENTRY_COMMAND, NULL, {{0}}};
         if (size > 0) {
             entries[i].payload = block_new(size);
             rig_fill(entries[i].payload->data, size, shard, first + i, term);

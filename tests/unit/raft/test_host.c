@@ -359,6 +359,7 @@ static enum shard_state state_with_an_older_log(void)
     run(1000); /* checkpoints: the db is at 40 */
     stop(victim);
     shell("rm -rf %s/n%u && mv %s/old %s/n%u", root, victim, root, root, victim);
+    shell("find %s/n%u -name marks -delete", root, victim); /* or I3 would notice it first */
     start(victim);
     run(20);
     struct shard_view v;

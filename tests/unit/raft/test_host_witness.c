@@ -157,7 +157,7 @@ static void a_witness_that_starts_again_still_has_it(void)
     write_until_the_log_was_cut(300);
     stop(WITNESS);
     start(WITNESS);
-    run(1500);
+    run(4000); /* it awaits the marks of the survivor first */
     write_until_the_log_was_cut(300);
     uint64_t sum = nodes[lost].toy.sum, index = view_of(lost).applied_index;
     stop(lost);

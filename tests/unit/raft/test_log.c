@@ -236,7 +236,7 @@ static void configuration_changes_stay_in_memory_also_over_a_restart(void)
     r.cache_bytes = 2000;
     rig_open(&r);
     rig_put(&r, 3, 1, 0);
-    struct log_new_entry e = {1, ENTRY_CHANGE, block_copy("conf", 4)};
+    struct log_new_entry e = {1, ENTRY_CHANGE, block_copy("conf", 4), {{0}}};
     log_append(r.log, 3, 1, &e, 1);
     block_unref(e.payload);
     for (uint64_t i = 2; i < 10; i++) {

@@ -108,7 +108,7 @@ static void appends_and_fetches_run_side_by_side(void)
     uint64_t index = 1, submitted = 0;
     while (index < 4000) {
         for (int i = 0; i < 20; i++, index++) {
-            struct log_new_entry ne = {1, ENTRY_COMMAND, block_new(2000)};
+            struct log_new_entry ne = {1, ENTRY_COMMAND, block_new(2000), {{0}}};
             rig_fill(ne.payload->data, 2000, 3, index, 1);
             log_append(l, 3, index, &ne, 1);
             block_unref(ne.payload);

@@ -285,13 +285,13 @@ static void each_hostile_field_is_refused(void)
     put_then_expect_malformed(80, 2, 4); /* entries */
     put_then_expect_malformed(80, 4, 4);
     put_then_expect_malformed(80, UINT32_MAX, 4);
-    put_then_expect_malformed(84, 3, 4);           /* fitness */
-    put_then_expect_malformed(104, UINT64_MAX, 8); /* replicated time */
-    put_then_expect_malformed(112, 0, 8);          /* an entry's term */
-    put_then_expect_malformed(120, 11, 4);         /* an entry's size */
-    put_then_expect_malformed(120, UINT32_MAX, 4);
-    put_then_expect_malformed(124, 0, 4); /* an entry's type */
-    put_then_expect_malformed(124, 4, 4);
+    put_then_expect_malformed(84, 3, 4);                       /* fitness */
+    put_then_expect_malformed(104, UINT64_MAX, 8);             /* replicated time */
+    put_then_expect_malformed(MESSAGE_HEADER_SIZE, 0, 8);      /* an entry's term */
+    put_then_expect_malformed(MESSAGE_HEADER_SIZE + 8, 11, 4); /* an entry's size */
+    put_then_expect_malformed(MESSAGE_HEADER_SIZE + 8, UINT32_MAX, 4);
+    put_then_expect_malformed(MESSAGE_HEADER_SIZE + 12, 0, 4); /* an entry's type */
+    put_then_expect_malformed(MESSAGE_HEADER_SIZE + 12, 4, 4);
 }
 
 static void cut_or_random_bytes_never_do_harm(void)

@@ -28,11 +28,12 @@ static const char *step(const char *shard)
 }
 #define CHECK_STEP(shard, wanted) CHECK(strcmp(step(shard), wanted) == 0)
 
-static void a_dead_one_of_three_goes_after_its_successor_votes(void)
+static void a_dead_one_of_three_goes_just_before_its_successor_votes(void)
 {
     CHECK_STEP("Avv3 Wvv3 Bv-0 B-v0", "3s");
     CHECK_STEP("Avv3 Wvv3 Bv-0 Bsv2", "");
-    CHECK_STEP("Avv3 Wvv3 Bv-0 Bsv3", "3v");
+    CHECK_STEP("Avv3 Wvv3 Bv-0 Bsv3", "2-");
+    CHECK_STEP("Avv3 Wvv3 Bsv3", "2v");
     CHECK_STEP("Avv3 Wvv3 Bv-0 Bvv1", "");
     CHECK_STEP("Avv3 Wvv3 Bv-0 Bvv3", "2-");
 }
@@ -75,7 +76,7 @@ static void the_quiet_time_doubles_with_each_fall(void)
 
 CHECK_MAIN
 {
-    RUN(a_dead_one_of_three_goes_after_its_successor_votes);
+    RUN(a_dead_one_of_three_goes_just_before_its_successor_votes);
     RUN(only_a_silent_voter_goes_before_its_successor);
     RUN(a_voter_stays_while_its_site_or_the_majority_needs_it);
     RUN(a_suspended_voter_leaves_and_comes_back_as_a_standby);

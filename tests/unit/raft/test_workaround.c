@@ -673,7 +673,8 @@ static void a_standby_votes_when_it_is_asked(void)
     struct engine *e;
     bool granted = false;
 
-    CHECK_OK(engine_new(&(struct engine_options){1, 500, 50, 8, 7, note_grant, &granted}, &e));
+    CHECK_OK(
+        engine_new(&(struct engine_options){1, 500, 50, 8, 7, false, note_grant, &granted}, &e));
     CHECK_OK(engine_configuration_encode(&c, &first.payload));
     CHECK_OK(engine_start(e, 1000, &start));
     CHECK_OK(engine_receive(e, 1001, &heartbeat));

@@ -9,6 +9,7 @@
  * last test turns the syncs into no-ops, one site after the other. */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log_line.h"
@@ -32,7 +33,7 @@ struct life {
     struct executor_inline executor;
     char root[200], path[240];
     struct data_directory d;
-    bool open;
+    bool open, anew;
     uint64_t incarnation; /* acknowledged */
     bool born[8], acquainted[4];
     char wrong[300];
@@ -56,7 +57,8 @@ static void life_open(struct life *l)
                                        .disk = crash_fs_disk(l->fs),
                                        .random = &l->random,
                                        .node = 1,
-                                       .name = "one"};
+                                       .name = "one",
+                                       .anew = l->anew};
     const char *id = "";
     struct error e = {0};
     memset(&o.cluster, 1, sizeof(o.cluster));
@@ -155,9 +157,55 @@ static void each_sync_of_the_data_directory_that_lies_is_found_out(void)
     }
 }
 
+/* Returns true when a power cut leaves a new identity beside the old log. */
+static bool old_log_survives(uint64_t seed, const char *skip)
+{
+    static struct life l;
+    struct stat log;
+    memset(&l, 0, sizeof(l));
+    random_init_seed(&l.random, seed);
+    snprintf(l.root, sizeof(l.root), "%s/mq-data-aside-%d",
+             access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp", (int)getpid());
+    snprintf(l.path, sizeof(l.path), "%s/data", l.root);
+    CHECK_OK(crash_fs_new(l.root, seed, &l.fs));
+    /* This file system renames no directories, so files stand in for them. */
+    CHECK_OK(disk_make_dir(crash_fs_disk(l.fs), l.path));
+    CHECK_OK(disk_replace_file(crash_fs_disk(l.fs), l.path, "log", "x", 1, "test", "test"));
+    CHECK_OK(disk_replace_file(crash_fs_disk(l.fs), l.path, "shards", "x", 1, "test", "test"));
+    life_open(&l);
+    uint64_t old_disk = l.d.disk_id;
+    crash_fs_skip_site(l.fs, skip);
+    data_directory_close(&l.d);
+    crash_fs_arm_cut(l.fs, 1 + random_below(&l.random, 25));
+    for (int life = 0; life < 2; life++) {
+        l.anew = life == 0;
+        life_open(&l);
+        crash_fs_stop(l.fs);
+        data_directory_close(&l.d);
+        crash_fs_crash(l.fs, CRASH_POWER);
+    }
+    bool survives =
+        l.open && l.d.disk_id != old_disk && stat(l.d.log_path, &log) == 0 && S_ISREG(log.st_mode);
+    crash_fs_free(l.fs);
+    return survives;
+}
+
+static void a_node_that_begins_anew_never_has_its_old_log(void)
+{
+    uint64_t seed = check_seed(), i = 0;
+    for (uint64_t k = 0; k < SEEDS; k++) {
+        CHECK(!old_log_survives(seed + k, NULL));
+    }
+    while (i < SEEDS_FIND_MAX && !old_log_survives(seed + i, "data_directory.aside")) {
+        i++;
+    }
+    CHECK(i < SEEDS_FIND_MAX);
+}
+
 CHECK_MAIN
 {
     log_line_set_sink(quiet, NULL); /* of saves that the crash ends */
     RUN(no_incarnation_comes_twice_and_nothing_saved_is_lost);
+    RUN(a_node_that_begins_anew_never_has_its_old_log);
     RUN(each_sync_of_the_data_directory_that_lies_is_found_out);
 }

@@ -121,6 +121,9 @@ static uint64_t maker_usual(struct maker *m, const char *field)
     if (strcmp(field, "sweep_ms") == 0) {
         return sweeping ? maker_told(m, "sweep_ms") : m->serial * 1000;
     }
+    if (strcmp(field, "cluster") == 0) {
+        return m->serial; /* else the highest term would fence all later changes of users */
+    }
     if (strcmp(field, "expected_version") == 0) {
         return m->settings;
     }

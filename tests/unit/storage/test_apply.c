@@ -89,6 +89,62 @@ static void the_directory_is_bootstrapped_once_and_assigns_users_to_its_shards(v
     rig_close(&r);
 }
 
+static enum status rename_in(struct rig *r, const char *user, const char *to, bool last)
+{
+    RIG_COMMAND(c, USER_RENAME, user_rename, Mq__UserRename, MQ__USER_RENAME__INIT);
+    c_user_rename.user = (char *)(uintptr_t)user;
+    c_user_rename.to = (char *)(uintptr_t)to;
+    c_user_rename.shard = 1;
+    c_user_rename.last = last;
+    return rig_run(r, &c);
+}
+
+/* -1: the directory lacks the user. */
+static int flags_of(struct rig *r, const char *user)
+{
+    RIG_COMMAND(c, USER_CHECK, user_check, Mq__UserCheck, MQ__USER_CHECK__INIT);
+    c_user_check.user = (char *)(uintptr_t)user;
+    CHECK_OK(rig_run(r, &c));
+    return r->result->user->state == MQ__RESULT_USER__STATE__ABSENT ? -1
+                                                                    : (int)r->result->user->flags;
+}
+
+static void a_rename_first_reserves_the_new_name_in_the_directory(void)
+{
+    struct rig r;
+    Mq__Layout f;
+    Mq__LayoutShard shards[2];
+    Mq__LayoutShard *shard_list[2];
+    Mq__LayoutNode node;
+    Mq__LayoutNode *node_list[1];
+    uint8_t id[16] = {1};
+    rig_open(&r, SHARD_DIRECTORY);
+    Mq__Command c = layout_of(&f, shards, shard_list, &node, node_list, id);
+    CHECK_OK(rig_run(&r, &c));
+    CHECK_OK(assign(&r, "ada", 1, USER_OWNER_APPLIED));
+    CHECK_OK(assign(&r, "bob", 0, USER_OWNER_APPLIED));
+    CHECK_OK(assign(&r, "cy", 1, 0));
+    CHECK_REFUSED(&r, rename_in(&r, "ada", "bob", false), REFUSAL_USER_EXISTS);
+    CHECK_REFUSED(&r, rename_in(&r, "ada", "cy", false), REFUSAL_USER_EXISTS);
+    CHECK_REFUSED(&r, rename_in(&r, "bob", "eve", false), REFUSAL_USER_UNKNOWN);
+    CHECK_REFUSED(&r, rename_in(&r, "cy", "eve", false), REFUSAL_USER_UNKNOWN);
+    CHECK_EQ(flags_of(&r, "ada"), USER_OWNER_APPLIED);
+    for (int twice = 0; twice < 2; twice++) {
+        CHECK_OK(rename_in(&r, "ada", "eve", false));
+        CHECK_EQ(flags_of(&r, "ada"), USER_OWNER_APPLIED | USER_RENAMING);
+        CHECK_EQ(flags_of(&r, "eve"), USER_OWNER_APPLIED | USER_RENAMING);
+    }
+    CHECK_REFUSED(&r, assign(&r, "eve", 0, 0), REFUSAL_ASSIGNED_OTHERWISE);
+    for (int twice = 0; twice < 2; twice++) {
+        CHECK_OK(rename_in(&r, "ada", "eve", true));
+        CHECK_OK(rename_in(&r, "ada", "eve", false)); /* the client has lost the answer */
+        CHECK_EQ(flags_of(&r, "ada"), -1);
+        CHECK_EQ(flags_of(&r, "eve"), USER_OWNER_APPLIED);
+    }
+    rig_check_digest(&r);
+    rig_close(&r);
+}
+
 /* The author of the next commands has reported all users that it may. */
 static void use_up_users(struct rig *r)
 {
@@ -726,6 +782,7 @@ static void a_command_that_unfolds_to_nearly_the_limit_stops_no_replica(void)
 CHECK_MAIN
 {
     RUN(the_directory_is_bootstrapped_once_and_assigns_users_to_its_shards);
+    RUN(a_rename_first_reserves_the_new_name_in_the_directory);
     RUN(one_mail_host_cannot_invent_users_without_end);
     RUN(a_user_of_another_shard_is_refused_as_moved);
     RUN(one_holder_has_the_lease_and_a_stale_token_is_refused);

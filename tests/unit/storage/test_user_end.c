@@ -74,10 +74,11 @@ static bool should_end(struct rig *r)
 {
     enum status s;
     rig_commit(r);
-    RIG_QUERY(q, CURSORS, cursors, Mq__QueryCursors, MQ__QUERY_CURSORS__INIT);
+    RIG_QUERY(q, USERS, users, Mq__QueryUsers, MQ__QUERY_USERS__INIT);
     Mq__QueryResult *found = rig_query(r, &q, &s);
     CHECK_OK(s);
-    bool end = found->n_users == 1 && strcmp(found->users[0]->name, "ada") == 0;
+    bool end =
+        found->n_users == 1 && strcmp(found->users[0]->name, "ada") == 0 && found->users[0]->ends;
     mq__query_result__free_unpacked(found, NULL);
     return end;
 }
@@ -197,6 +198,80 @@ static void a_renamed_user_keeps_mail_and_entries(void)
     rig_close(&r);
 }
 
+static enum status check_as(struct rig *r, const char *user, uint64_t cluster, uint64_t term)
+{
+    Mq__UserFence fence = MQ__USER_FENCE__INIT;
+    RIG_COMMAND(c, USER_CHECK, user_check, Mq__UserCheck, MQ__USER_CHECK__INIT);
+    fence.cluster = cluster;
+    fence.term = term;
+    c_user_check.user = (char *)(uintptr_t)user;
+    c_user_check.fence = &fence;
+    return rig_run(r, &c);
+}
+
+static void a_shard_that_has_answered_a_leader_refuses_the_former_ones(void)
+{
+    struct rig r;
+    Mq__UserFence old = MQ__USER_FENCE__INIT;
+    RIG_COMMAND(c, USER_REMOVE, user_remove, Mq__UserRemove, MQ__USER_REMOVE__INIT);
+    c_user_remove.user = (char *)(uintptr_t) "ada";
+    c_user_remove.fence = &old;
+    old.cluster = 7;
+    old.term = 4;
+    stand(&r, 1);
+    CHECK_OK(check_as(&r, "bo", 7, 5));
+    CHECK_EQ(r.result->user->state, MQ__RESULT_USER__STATE__ABSENT);
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_USER_FENCED);
+    CHECK_OK(check_as(&r, "ada", 7, 5));
+    CHECK_EQ(r.result->user->state, MQ__RESULT_USER__STATE__PRESENT);
+    CHECK(r.result->user->entries);
+    old.term = 6;
+    CHECK_OK(rig_run(&r, &c));
+    CHECK_REFUSED(&r, check_as(&r, "ada", 7, 5), REFUSAL_USER_FENCED);
+    CHECK_OK(check_as(&r, "ada", 8, 2)); /* a restored cluster, whose directory is older */
+    CHECK_EQ(r.result->user->state, MQ__RESULT_USER__STATE__GOING);
+    rig_check_digest(&r);
+    rig_close(&r);
+}
+
+static void a_user_who_arrives_without_a_site_gets_no_home_by_a_guess(void)
+{
+    struct rig r;
+    RIG_COMMAND(c, OWNER, owner, Mq__Owner, MQ__OWNER__INIT);
+    c_owner.user = (char *)(uintptr_t) "ada";
+    c_owner.generation = 1;
+    c_owner.arrives = true;
+    rig_open(&r, 1);
+    CHECK_OK(rig_run(&r, &c));
+    owner_at(&r, "ada", "beijing"); /* the assignment is repeated */
+    CHECK_OK(lease_at(&r, "ada", "bj", "beijing"));
+    CHECK_OK(report_box(&r, "ada", 1, false, false));
+    CHECK_EQ(homes(&r), 0);
+    rig_close(&r);
+}
+
+static void a_shard_lists_its_users_in_a_range_of_names(void)
+{
+    static const char *const names[] = {"a", "b", "bo", "bob"};
+    struct rig r;
+    enum status s;
+    rig_open(&r, 1);
+    for (size_t i = 0; i < 4; i++) {
+        owner_at(&r, names[i], "beijing");
+    }
+    rig_commit(&r);
+    RIG_QUERY(q, USERS, users, Mq__QueryUsers, MQ__QUERY_USERS__INIT);
+    q_users.after = (char *)(uintptr_t) "a";
+    q_users.until = (char *)(uintptr_t) "bo";
+    q_users.limit = 2;
+    Mq__QueryResult *found = rig_query(&r, &q, &s);
+    CHECK_EQ(found->n_users, 2);
+    CHECK_STR_EQ(found->users[1]->name, "bo");
+    CHECK(!found->more);
+    mq__query_result__free_unpacked(found, NULL);
+    rig_close(&r);
+}
+
 CHECK_MAIN
 {
     RUN(a_user_moves_only_if_the_feeds_can_report_all_again);
@@ -204,4 +279,7 @@ CHECK_MAIN
     RUN(a_user_without_mail_ends_after_a_month);
     RUN(held_mail_ends_after_a_month_only_if_its_feed_still_reports);
     RUN(a_renamed_user_keeps_mail_and_entries);
+    RUN(a_shard_that_has_answered_a_leader_refuses_the_former_ones);
+    RUN(a_user_who_arrives_without_a_site_gets_no_home_by_a_guess);
+    RUN(a_shard_lists_its_users_in_a_range_of_names);
 }

@@ -1,0 +1,109 @@
+"""Each kind of certificate is renewed without a stop, and revoked while it has open connections."""
+import os
+import shutil
+import signal
+import time
+
+import pytest
+
+from lib.cluster import THREE_NODES
+from lib.wait import eventually
+from lib.wire import dial
+
+ANNA, LI = "anna@beijing.test", "li@shanghai.test"
+NODE_PORT = ["mailquorum-peer/1", "mailquorum-client/1", "mailquorum-snapshot/1"]
+COPY_PORT = "mailquorum-mail/2"
+
+
+class Stolen:
+    def __init__(self, lab, certificate):
+        self.files = [shutil.copy(f"{certificate}"[:-3] + end, lab.dir / f"stolen.{id(self)}.{end}")
+                      for end in ("crt", "key")]
+
+    def is_refused(self, port, alpn):
+        """In TLS 1.3 the refusal comes after the handshake."""
+        try:
+            with dial(port, *self.files, alpn) as connection:
+                connection.settimeout(1)
+                connection.recv(1)
+        except OSError as error:
+            return "revoked" in str(error)
+        return False
+
+
+def renew(cluster, certificate):
+    time.sleep(1)  # certificates are dated in seconds
+    cluster.ctl(f"cert renew {certificate} --ca {cluster.dir}/ca")
+
+
+def revocations(process, holder):
+    return [line for line in process.log().splitlines()
+            if "is revoked" in line and f"certificate of {holder} " in line]
+
+
+@pytest.mark.seconds(30)
+def test_an_operator_s_old_key_is_refused_also_by_a_node_that_joins_later(cluster, lab):
+    cluster.start(THREE_NODES)
+    bj1, sh1, _ = cluster.nodes.values()
+    certificate = cluster.dir / "operator/operator.crt"
+    stolen = Stolen(lab, certificate)
+    assert "cert renew" in cluster.screen("cert revoke operator admin --plan")
+    watcher = cluster.background("status --watch")
+    eventually(lambda: watcher.log())
+
+    renew(cluster, certificate)
+    cluster.change(f"cert revoke operator admin --keep {certificate}", confirm="admin")
+    eventually(lambda: "connection.revoked" in "".join(revocations(bj1, "operator admin")))
+    watcher.kill()
+
+    sh1.kill()
+    cluster.rebuild(sh1)
+    bj1.kill()
+    bj1.start()
+    for node in cluster.nodes.values():
+        for alpn in NODE_PORT:
+            eventually(lambda: stolen.is_refused(node.port, alpn))
+    cluster.wait_until_whole()
+
+
+@pytest.mark.seconds(45)
+def test_the_keys_of_a_node_and_of_a_mail_host_are_shut_out_on_each_port(sites, beijing, shanghai,
+                                                                         cluster, lab):
+    sites.start(ANNA, LI, nodes=THREE_NODES)
+    bj1, sh1, wit1 = cluster.nodes.values()
+    beijing.dovecot.deliver(ANNA)
+    shanghai.dovecot.deliver(LI)
+    sites.wait_until_equal(ANNA, LI)
+
+    # A reload alone ends no connection. The revocation ends those of the old certificate.
+    stolen = Stolen(lab, bj1.dir / "node.crt")
+    renew(cluster, bj1.dir)
+    os.kill(bj1.pid, signal.SIGHUP)
+    eventually(lambda: "tls.reloaded" in bj1.log())
+    assert not beijing.feed.events("feed.disconnected")
+    cluster.change(f"cert revoke node bj1 --keep {bj1.dir}/node.crt", confirm="bj1")
+    for process in (sh1, wit1, beijing.feed):
+        eventually(lambda: revocations(process, "node bj1"))
+    assert all(stolen.is_refused(sh1.port, alpn) for alpn in NODE_PORT)
+    cluster.wait_until_whole()
+
+    certificate = beijing.feed.settings["tls.certificate"]
+    stolen, host = Stolen(lab, certificate), "mail-beijing"
+    cluster.change(f"cert revoke host {host}", confirm=host)
+    for process in (bj1, shanghai.feed):
+        eventually(lambda: "connection.revoked" in "".join(revocations(process, f"host {host}")))
+
+    # The other feed keeps the list, also when it starts while no node answers.
+    lab.burn(cluster.nodes.values())
+    shanghai.feed.stop()
+    shanghai.feed.start()
+    eventually(lambda: stolen.is_refused(shanghai.copy_port, COPY_PORT))
+    beijing.dovecot.deliver(ANNA)
+    eventually(lambda: any("revoked" in line for line in beijing.feed.events("gate.refused")))
+    assert shanghai.dovecot.number(ANNA, "messages") == 1
+
+    cluster.start_nodes()
+    renew(cluster, certificate)
+    beijing.feed.stop()  # in the lab only root can read its files
+    beijing.feed.start()
+    sites.wait_until_equal(ANNA)
