@@ -160,6 +160,11 @@ def test_a_fire_after_a_refill_costs_no_moved_message(sites, beijing, shanghai, 
     eventually(lambda: ledger.lost(shanghai), equals=[])
 
     beijing.feed.start()
+    eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+    sites.wait_until_equal(ANNA)
+    # The repair may have ended before the kill. Then the first run of the new feed is still to
+    # come, and makes its probe folder. That folder is gone when this message is at the copy.
+    anna.gets_mail_by_lmtp(at=beijing)
     assert_all_is_well(sites, ledger)
 
 
