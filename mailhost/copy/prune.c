@@ -72,8 +72,12 @@ enum status prune_seen_open(struct prune_seen *s, int directory)
         return STATUS_NO_MEMORY;
     }
     s->file = openat(directory, "seen", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    s->has_file = s->file >= 0;
-    return s->has_file && read(s->file, s->slots, SEEN_BYTES) >= 0 ? OK : status_from_errno(errno);
+    s->has_file = s->file >= 0 && read(s->file, s->slots, SEEN_BYTES) >= 0;
+    enum status status = s->has_file ? OK : status_from_errno(errno);
+    if (!s->has_file && s->file >= 0) {
+        close(s->file);
+    }
+    return status;
 }
 
 void prune_seen_add(struct prune_seen *s, const struct deletion *d)
