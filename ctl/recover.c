@@ -163,7 +163,7 @@ static enum status make(struct plan *p, void *arg)
     struct ctl *c = r->c;
     json_t *rows = json_array();
     screen_set(p->s, "stores", rows);
-    enum status s = status_fetch(c, -1);
+    enum status s = status_fetch_patiently(c);
     c->arguments.options.local = true;
     s = s == OK ? ctl_layout(c, &r->old) : s;
     s = s == OK ? find_survivors(r, p) : s;

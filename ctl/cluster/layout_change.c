@@ -13,7 +13,7 @@
 static enum status look(struct layout_change *l)
 {
     enum status s = ctl_newest_layout(l->c, &l->before);
-    s = s == OK ? status_fetch(l->c, STATUS_EXPLAIN_NOTHING) : s;
+    s = s == OK ? status_fetch_patiently(l->c) : s;
     for (unsigned i = 0; s == OK && l->view == NULL && i < l->c->view->shards_n; i++) {
         const struct view_shard *seen = &l->c->view->shards[i];
         l->leaderless[seen->shard % SHARDS_MAX] = seen->leader < 0;

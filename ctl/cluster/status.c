@@ -11,6 +11,7 @@
 #include "proto/record_age.h"
 
 #define ASK_MS_MAX 3000u /* a round over all nodes */
+#define ROUNDS_MAX 5u
 
 /* ---- fetching ---- */
 
@@ -90,6 +91,17 @@ enum status status_fetch(struct ctl *c, int explain)
     return c->view != NULL
                ? OK
                : ctl_refuse(c, e.status != OK ? e.status : STATUS_UNREACHABLE, "%s", e.text);
+}
+
+enum status status_fetch_patiently(struct ctl *c)
+{
+    enum status s;
+    unsigned rounds = 0;
+    do {
+        s = status_fetch(c, STATUS_EXPLAIN_NOTHING);
+    } while (s == STATUS_UNREACHABLE && ++rounds < ROUNDS_MAX &&
+             caller_now_ms() + ASK_MS_MAX < c->deadline_at_ms);
+    return s;
 }
 
 /* ---- what the node's rules say (node/health) ---- */

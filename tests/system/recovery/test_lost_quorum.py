@@ -126,11 +126,19 @@ def test_recover_and_its_node_are_killed_at_each_step_and_lose_nothing(cluster, 
     lab.burn([bj1, wit1])
     bootstrap = sh1.dir / "bootstrap.pb"
     old, command = bootstrap.read_bytes(), Process(lab, "recover")
+    clusterctl = lab.build / "bin/clusterctl", "--config", sh1.dir / "mailquorumd.conf"
+
+    # The only node misses a whole round of questions, which lasts 3 s.
+    eventually(lambda: sh1.ctl("recover --plan"))
+    sh1.freeze()
+    command.spawn(*clusterctl, "recover", "--plan")
+    time.sleep(4)
+    sh1.thaw()
+    assert command.wait() == 0
 
     def kill_when(has_come):
         eventually(lambda: sh1.ctl("recover --plan"))
-        command.spawn(lab.build / "bin/clusterctl", "--config", sh1.dir / "mailquorumd.conf",
-                      *"recover --confirm mail-test --reason fire".split())
+        command.spawn(*clusterctl, *"recover --confirm mail-test --reason fire".split())
         while command.is_running() and not has_come() and bootstrap.read_bytes() == old:
             pass
         lab.burn([process for process in (command, sh1) if process.is_running()])
