@@ -26,7 +26,8 @@
 #include "proto/layout_draft.h"
 #include "proto/unpack.h"
 
-#define AGAIN_MS 250
+#define AGAIN_MS    250
+#define ELECTION_MS 5000u
 
 struct recovery {
     struct ctl *c;
@@ -127,6 +128,18 @@ static bool has_stopped_shard(const struct cluster_view *v)
     return stopped;
 }
 
+/* An election is no lost quorum. The node waits for that of the directory itself. */
+static enum status look(struct ctl *c)
+{
+    uint64_t until_ms = caller_now_ms() + ELECTION_MS;
+    enum status s;
+    while ((s = status_fetch_patiently(c)) == OK && c->view->quorum && has_stopped_shard(c->view) &&
+           caller_now_ms() < until_ms) {
+        (void)poll(NULL, 0, AGAIN_MS);
+    }
+    return s;
+}
+
 static void require(struct plan *p, const char *name, bool holds, const char *text,
                     const char *otherwise)
 {
@@ -163,7 +176,7 @@ static enum status make(struct plan *p, void *arg)
     struct ctl *c = r->c;
     json_t *rows = json_array();
     screen_set(p->s, "stores", rows);
-    enum status s = status_fetch_patiently(c);
+    enum status s = look(c);
     c->arguments.options.local = true;
     s = s == OK ? ctl_layout(c, &r->old) : s;
     s = s == OK ? find_survivors(r, p) : s;
