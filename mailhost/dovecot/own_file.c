@@ -19,6 +19,8 @@ static bool is_unix(const char *hints)
     return strncmp(hints, UNIX_PREFIX, strlen(UNIX_PREFIX)) == 0;
 }
 
+/* Dovecot drops a hint after the timeout. A feed waits as long for one (ACCIDENT_HINT_MS), before
+ * it takes an emptied INBOX for an accident. */
 static void add_exporter(struct sentence *s, const char *hints, uint32_t version)
 {
     sentence_add(s,
@@ -30,7 +32,7 @@ static void add_exporter(struct sentence *s, const char *hints, uint32_t version
                      "  format_args = time-rfc3339\n"
                      "  transport = http-post\n"
                      "  transport_args = http://%s/\n"
-                     "  transport_timeout = 500msec\n}\n",
+                     "  transport_timeout = 3s\n}\n",
                      hints);
     } else if (is_unix(hints)) {
         sentence_add(s,
@@ -43,7 +45,7 @@ static void add_exporter(struct sentence *s, const char *hints, uint32_t version
                      "  time_format = rfc3339\n"
                      "  driver = http-post\n"
                      "  http_post_url = http://%s/\n"
-                     "  http_client_request_absolute_timeout = 500msec\n}\n",
+                     "  http_client_request_absolute_timeout = 3s\n}\n",
                      hints);
     }
 }

@@ -137,7 +137,7 @@ event_exporter mailquorum {
   format_args = time-rfc3339
   transport = http-post
   transport_args = http://$DOVECOT_HINTS/
-  transport_timeout = 500msec
+  transport_timeout = 3s
 }
 CONF
         dovecot_config_hints_
@@ -223,7 +223,7 @@ CONF
 event_exporter mailquorum {
   driver = http-post
   http_post_url = http://$DOVECOT_HINTS/
-  http_client_request_absolute_timeout = 500msec
+  http_client_request_absolute_timeout = 3s
   format = json
   time_format = rfc3339
 }
