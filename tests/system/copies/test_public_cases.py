@@ -197,18 +197,20 @@ def test_the_probe_message_refuses_a_copy_that_nobody_could_read(sites, beijing,
 
 @pytest.mark.seconds(15)
 def test_a_crash_leaves_no_probe_message_behind(sites, beijing, cluster):
-    def probe_is_under_way():
-        for _ in range(2000):
+    def catches_a_probe():
+        """A feed probes once after its start, and a stall of this test can miss that."""
+        beijing.feed.stop()
+        probes, until = len(beijing.feed.events("feed.probed")), time.monotonic() + 60
+        beijing.feed.start()
+        while len(beijing.feed.events("feed.probed")) == probes and time.monotonic() < until:
             if any(home.homes.glob(f"*/Maildir/.{repairs.WORK_FOLDER}message-beijing")):
                 return True
-            time.sleep(0.001)
+            time.sleep(0.002)
 
     home, bo = beijing.dovecot, "bo@beijing.test"
     sites.start(ANNA, format="maildir", paired=False, nodes=THREE_NODES)
     eventually(lambda: cluster.ctl("copy check"))
-    beijing.feed.stop()
-    beijing.feed.start()
-    eventually(probe_is_under_way)
+    eventually(catches_a_probe)
     beijing.feed.crash()
 
     # The next probe takes another user.
