@@ -60,6 +60,8 @@ def test_deleted_mail_comes_back_once_with_folder_flags_and_date(sites, beijing,
     assert ledger.undeleted(shanghai) == ledger.destroyed(shanghai) == []
     filed = [message for message in mail_of(beijing) if message[0] == "Filed"]
 
+    # The record counts the deleted folder until the copy has reported its end.
+    eventually(lambda: cluster.ask(f"undelete {ANNA} --since {since} --plan")["messages"], equals=7)
     plan = cluster.ask(f"undelete {ANNA} --since {since} --plan")
     assert plan["messages"] == 7
     assert [row["moved_here"] for row in plan["folders"] if row["folder"] == "Filed"] == [2]

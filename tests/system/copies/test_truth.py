@@ -35,6 +35,7 @@ def test_new_mail_hides_no_gap_and_yellow_hides_no_loss(sites, beijing, shanghai
             file.unlink()
         eventually(lambda: "MAIL_ONCE" in cluster.screen("status --nagios", code=NAGIOS_WARNING),
                    seconds=90)
+    eventually(lambda: ledger.lost(shanghai), equals=[])  # the record may not know the last one
     eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=5)
     assert len(beijing.dovecot.fetch(ANNA, "guid")) - len(shanghai.dovecot.fetch(ANNA, "guid")) == 5
     assert not re.search(r"all recorded mail|beijing shanghai 100%", cluster.screen("copy status"))

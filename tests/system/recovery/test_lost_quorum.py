@@ -31,12 +31,14 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     anna.gets_mail_by_lmtp(at=lost, count=200 if full else 20)
     li.gets_mail_by_lmtp(at=left, count=20)
     sites.wait_until_equal(anna.user, li.user)
+    eventually(lambda: [row["messages"] for row in cluster.ask(f"home show {anna.user}")["stores"]],
+               equals=[len(anna.accepted)] * 2)
     assert "has a quorum" in survivor.ctl("recover --plan", code=None).stdout
 
     # Five messages are recorded and not copied. Of the later ones the record may know nothing.
     left.feed.freeze()
     accepted_at = {id: time.time() for id in anna.gets_mail_by_lmtp(at=lost, count=5)}
-    eventually(lambda: "5 messages" in cluster.screen(f"report lost-site {lost.name}"))
+    eventually(lambda: " 5 messages" in cluster.screen(f"report lost-site {lost.name}"))
     with mail_keeps_coming(li, at=left):
         for _ in range(10):
             accepted_at[anna.gets_mail_by_lmtp(at=lost)[0]] = time.time()

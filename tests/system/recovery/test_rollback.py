@@ -40,7 +40,8 @@ def test_without_the_marks_the_simulator_finds_a_loss(sim):
 def test_a_follower_goes_back_and_the_printed_command_replaces_it(cluster, nodes):
     bj1, sh1, _ = nodes
     sh1.take_snapshot()
-    write(cluster, "new")
+    write(cluster, "new")  # a majority may acknowledge it without a slow sh1
+    eventually(lambda: "\nnew\n" in sh1.ctl("dict get prefs key --user anna --local").stdout)
     sh1.go_back()
 
     finding = eventually(lambda: cluster.findings().get("WENT_BACK"))

@@ -93,6 +93,7 @@ def test_the_disasters_of_nodes(cluster, lab):
 
     sh1.take_snapshot()
     eventually(lambda: cluster.ctl("dict set prefs key later --user anna"))
+    eventually(lambda: "\nlater\n" in sh1.ctl("dict get prefs key --user anna --local").stdout)
     sh1.go_back()
     operator.opens("A node went back to a machine snapshot", "WENT_BACK").runs()
 
