@@ -229,6 +229,8 @@ def test_a_takeover_finds_the_mail_at_each_step_of_a_refill(sites, beijing, shan
     for user in users:
         staged = copy.table(f"mailbox status -u {user} guid Work")[0][1][:16] + "5" * 16
         copy.adm(f"mailbox create -u {user} -g {staged} {work}")
+        # The folder has another GUID if the feed has opened it while doveadm made it.
+        copy.adm(f"mailbox update -u {user} --mailbox-guid {staged} {work}")
         copy.adm(f"copy -u {user} {work} mailbox Work all")
         copy.adm(f"expunge -u {user} mailbox Work {'uid 2' if user == filling else 'all'}")
         if user == deleted:
