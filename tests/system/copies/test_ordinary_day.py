@@ -86,7 +86,7 @@ def test_an_ordinary_day_pages_nobody_and_lost_mail_pages_once(sites, beijing, s
     leaves, marries, anna, bo = (user(f"{name}@beijing.test", {"": 15, ".Work": 5})
                                  for name in ("leaves", "marries", "anna", "bo"))
     sites.start(*mail, format="maildir", nodes=FIVE_NODES if full else THREE_NODES,
-                settings=pager.settings)
+                settings={**pager.settings, "raft.election_timeout": "3s"})  # calm() sees each one
     eventually(lambda: ledger.lost(beijing) + ledger.lost(shanghai), equals=[], seconds=300)
     eventually(cluster.says_all_mail_is_twice, seconds=120)
     pages_of_the_start = pager.pages("")
@@ -99,8 +99,10 @@ def test_an_ordinary_day_pages_nobody_and_lost_mail_pages_once(sites, beijing, s
         eventually(lambda: site.dovecot.adm(f"user {marries.user}", code=67) is not None)
         site.dovecot.home(marries.user).rename(site.dovecot.home(married))
     for site in sites:
-        site.dovecot.add_user(new)
-        site.dovecot.add_user(married)
+        site.dovecot.add_account(new)
+        site.dovecot.add_account(married)
+    for site in sites:  # status is rightly yellow if one host lacks a user for some seconds
+        site.dovecot.write_users()
     beijing.dovecot.deliver(new)
     beijing.dovecot.deliver(married)
 

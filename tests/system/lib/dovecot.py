@@ -48,7 +48,7 @@ class Dovecot(Process):
 
     def start(self, *new_users):
         self.users += new_users
-        self._write_users()
+        self.write_users()
         self.write_config()
         self.before_start()
         print(f"{self.name} starts: {self.version}, {self.format}")
@@ -68,22 +68,26 @@ class Dovecot(Process):
         return Path("/usr/sbin" if name == "dovecot" else "/usr/bin") / name
 
     def add_user(self, user):
+        self.add_account(user)
+        self.write_users()
+
+    def add_account(self, user):
+        """Dovecot knows the user. The feed's list has the name only after write_users()."""
         self.users.append(user)
         self._write_passwd()
         eventually(lambda: self.adm(f"user {user}"))  # Dovecot looks at the file once a second
-        self._write_users()
 
     def remove_user(self, user):
         """Takes the user out of the user database. The mail stays on the disk."""
         self.users.remove(user)
-        self._write_users()
+        self.write_users()
 
     def set_userdb_fields(self, user, fields):
         """Gives one user settings of their own, such as "userdb_mail=...". It acts in a second."""
         self._userdb_fields[user] = fields
-        self._write_users()
+        self.write_users()
 
-    def _write_users(self):
+    def write_users(self):
         self.users_file.write_text("".join(f"{user}\n" for user in self.users))
         self._write_passwd()
 
