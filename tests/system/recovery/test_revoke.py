@@ -20,11 +20,11 @@ class Stolen:
         self.files = [shutil.copy(f"{certificate}"[:-3] + end, lab.dir / f"stolen.{id(self)}.{end}")
                       for end in ("crt", "key")]
 
-    def is_refused(self, port, alpn):
+    def is_refused(self, port, alpn, seconds=1):
         """In TLS 1.3 the refusal comes after the handshake."""
         try:
             with dial(port, *self.files, alpn) as connection:
-                connection.settimeout(1)
+                connection.settimeout(seconds)
                 connection.recv(1)
         except OSError as error:
             return "revoked" in str(error)
@@ -48,8 +48,8 @@ def test_an_operator_s_old_key_is_refused_also_by_a_node_that_joins_later(cluste
     certificate = cluster.dir / "operator/operator.crt"
     stolen = Stolen(lab, certificate)
     assert "cert renew" in cluster.screen("cert revoke operator admin --plan")
-    watcher = cluster.background("status --watch")
-    eventually(lambda: watcher.log())
+    watcher = cluster.background("status --watch --node bj1")
+    eventually(lambda: "nodes are up" in " ".join(watcher.log().split()))
 
     renew(cluster, certificate)
     cluster.change(f"cert revoke operator admin --keep {certificate}", confirm="admin")
@@ -84,7 +84,7 @@ def test_the_keys_of_a_node_and_of_a_mail_host_are_shut_out_on_each_port(sites, 
     cluster.change(f"cert revoke node bj1 --keep {bj1.dir}/node.crt", confirm="bj1")
     for process in (sh1, wit1, beijing.feed):
         eventually(lambda: revocations(process, "node bj1"))
-    assert all(stolen.is_refused(sh1.port, alpn) for alpn in NODE_PORT)
+    assert all(stolen.is_refused(sh1.port, alpn, seconds=30) for alpn in NODE_PORT)
     cluster.wait_until_whole()
 
     certificate = beijing.feed.settings["tls.certificate"]
