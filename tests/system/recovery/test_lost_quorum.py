@@ -143,7 +143,9 @@ def test_recover_and_its_node_are_killed_at_each_step_and_lose_nothing(cluster, 
         command.spawn(*clusterctl, *"recover --confirm mail-test --reason fire".split())
         while command.is_running() and not has_come() and bootstrap.read_bytes() == old:
             pass
-        lab.burn([process for process in (command, sh1) if process.is_running()])
+        assert sh1.is_running()
+        assert command.is_running() or command.wait() == 0
+        lab.burn([command, sh1])
         sh1.start()
 
     for pattern in ("recover.mqsnap?*", "recover.mqsnap", "*.seed", "bootstrap.pb.part", "none"):
