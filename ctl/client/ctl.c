@@ -12,9 +12,10 @@
 #include "ctl/cli/time_limit.h"
 #include "proto/unpack.h"
 
-#define TELL_MS  1000u
-#define SHOWN_MS 1000u /* between two lines of progress */
-#define GRACE_MS 2000u /* over --timeout, until the process ends by force */
+#define TELL_MS      1000u
+#define SHOWN_MS     1000u /* between two lines of progress */
+#define QUERY_MS_MAX 30000u
+#define GRACE_MS     2000u /* over --timeout, until the process ends by force */
 
 /* ---- the answer ---- */
 
@@ -134,13 +135,23 @@ static bool asks_shard(const Mq__RequestHeader *h)
     return h->op == MQ__OP__OP_QUERY && h->user[0] == '\0' && h->shard < SHARDS_MAX;
 }
 
+/* A slow command has minutes for its work. Without a quorum it must not be silent so long, unless
+ * the operator asks for that, or a change may be half done. */
+static uint64_t call_deadline_ms(const struct ctl *c)
+{
+    uint64_t soon_ms = caller_now_ms() + QUERY_MS_MAX;
+    bool waits = c->has_ordered || c->arguments.options.timeout_ms != 0 || c->patience_ms == 0;
+    return waits || c->deadline_at_ms < soon_ms ? c->deadline_at_ms : soon_ms;
+}
+
 enum status ctl_call_packed(struct ctl *c, Mq__RequestHeader *header, struct bytes payload,
                             unsigned flags)
 {
     c->answer = (struct call_answer){0};
     c->answers++;
+    c->has_ordered |= header->op != MQ__OP__OP_QUERY;
     enum status s =
-        caller_call(c->caller, header, payload, flags, c->deadline_at_ms, &c->answer, &c->error);
+        caller_call(c->caller, header, payload, flags, call_deadline_ms(c), &c->answer, &c->error);
     if (s != OK || c->answer.outcome != MQ__OUTCOME__OUTCOME_APPLIED) {
         return s != OK ? s : refusal(c, &c->answer);
     }

@@ -48,6 +48,7 @@ struct ctl {
     uint64_t shown_ms;    /* the start of the run, or its last line of progress */
     uint64_t answers;     /* for that line */
     bool changed;         /* a part of the command is applied, or may be */
+    bool has_ordered;     /* it has sent more than queries */
     struct {
         uint64_t epoch, index;
     } confirmed[SHARDS_MAX];   /* of the last linearizable query to each shard; index 0: none */

@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from lib.cluster import EXIT_NO_QUORUM, FIVE_NODES, THREE_NODES, printed
+from lib.cluster import EXIT_NO_QUORUM, EXIT_RED, FIVE_NODES, THREE_NODES, printed
 from lib.lab import Process
 from lib.repairs import assert_a_clean_end, listing, mail_keeps_coming
 from lib.wait import eventually
@@ -88,6 +88,16 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     assert_a_clean_end(sites, anna.user)
     assert ledger.lost(left) == ledger.doubled(left) == ledger.reused_numbers() == []
     cluster.wait_until_whole()
+
+
+@pytest.mark.seconds(35)
+def test_slow_commands_say_soon_that_the_quorum_is_lost(cluster, lab):
+    cluster.start(THREE_NODES)
+    lab.burn([cluster.nodes["bj1"], cluster.nodes["wit1"]])
+    eventually(lambda: cluster.ctl("status", EXIT_NO_QUORUM))
+    lines = "copy status", "report lost-site beijing", "home set --store a --to b --plan"
+    for command in [cluster.background(line) for line in lines]:
+        assert command.wait() == EXIT_RED  # long before its own limit of ten minutes
 
 
 def recover(cluster, node):
