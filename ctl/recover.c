@@ -128,12 +128,12 @@ static bool has_stopped_shard(const struct cluster_view *v)
     return stopped;
 }
 
-/* An election is no lost quorum. The node waits for that of the directory itself. */
+/* An election is no lost quorum. ELECTION_MS covers an election_timeout of up to 2 s. */
 static enum status look(struct ctl *c)
 {
     uint64_t until_ms = caller_now_ms() + ELECTION_MS;
     enum status s;
-    while ((s = status_fetch_patiently(c)) == OK && c->view->quorum && has_stopped_shard(c->view) &&
+    while ((s = status_fetch_patiently(c)) == OK && has_stopped_shard(c->view) &&
            caller_now_ms() < until_ms) {
         (void)poll(NULL, 0, AGAIN_MS);
     }
