@@ -99,8 +99,8 @@ enum status status_fetch_patiently(struct ctl *c)
     unsigned rounds = 0;
     do {
         s = status_fetch(c, STATUS_EXPLAIN_NOTHING);
-    } while (s == STATUS_UNREACHABLE && ++rounds < ROUNDS_MAX &&
-             caller_now_ms() + ASK_MS_MAX < c->deadline_at_ms);
+    } while ((s == STATUS_UNREACHABLE || s == STATUS_TIMEOUT || s == STATUS_CLOSED) &&
+             ++rounds < ROUNDS_MAX && caller_now_ms() + ASK_MS_MAX < c->deadline_at_ms);
     return s;
 }
 

@@ -128,7 +128,7 @@ def test_a_second_survivor_makes_no_second_cluster_and_the_first_never_begins_ag
     eventually(lambda: "\nvalue\n" in sh1.ctl("dict get prefs key --user anna --local").stdout)
 
 
-@pytest.mark.seconds(30)
+@pytest.mark.seconds(100)
 def test_recover_and_its_node_are_killed_at_each_step_and_lose_nothing(cluster, lab):
     cluster.start(THREE_NODES)
     bj1, sh1, wit1 = cluster.nodes.values()
@@ -140,13 +140,15 @@ def test_recover_and_its_node_are_killed_at_each_step_and_lose_nothing(cluster, 
     old, command = bootstrap.read_bytes(), Process(lab, "recover")
     clusterctl = lab.build / "bin/clusterctl", "--config", sh1.dir / "mailquorumd.conf"
 
-    # The only node misses a whole round of questions, which lasts 3 s.
+    # The only node misses a round of questions: before its greeting, and on an open connection.
     eventually(lambda: sh1.ctl("recover --plan"))
-    sh1.freeze()
-    command.spawn(*clusterctl, "recover", "--plan")
-    time.sleep(4)
-    sh1.thaw()
-    assert command.wait() == 0
+    for seconds in (0, 1):
+        command.spawn(*clusterctl, "recover", "--plan")
+        time.sleep(seconds)
+        sh1.freeze()
+        time.sleep(4)
+        sh1.thaw()
+        assert command.wait() == 0
 
     def kill_when(has_come):
         eventually(lambda: sh1.ctl("recover --plan"))
