@@ -162,6 +162,7 @@ def test_a_fire_after_a_refill_costs_no_moved_message(sites, beijing, shanghai, 
     beijing.feed.start()
     eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
     sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
     # The repair may have ended before the kill. Then the first run of the new feed is still to
     # come, and makes its probe folder. That folder is gone when this message is at the copy.
     anna.gets_mail_by_lmtp(at=beijing)
