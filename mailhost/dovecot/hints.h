@@ -2,10 +2,11 @@
  *
  *   hints_open -> a connection -> hint_request_take() -> user() -> "200" -> the next request
  *
- * Hints are never needed: the next sweep finds what no hint told. So the listener closes a
- * connection that sends anything else than requests, and one that is silent for HINTS_IDLE_MS. On a
- * unix socket silence is allowed, because Dovecot loses an event when it finds the connection
- * closed. At HINTS_CONNECTIONS_MAX an idle connection gives way to a new one.
+ * The next sweep finds what no hint told. At worst a lost hint holds the deletions of one user
+ * (mailhost/mailbox/accident.h). So the listener closes a connection that sends anything else than
+ * requests, and one that is silent for HINTS_IDLE_MS. On a unix socket silence is allowed, because
+ * Dovecot loses an event when it finds the connection closed. At HINTS_CONNECTIONS_MAX an idle
+ * connection gives way to a new one.
  *
  * Anyone on this host may say by the port that a user has changed; budget.h is the limit. The
  * directory of the unix socket decides who may use it: owner and group may, and a directory with
