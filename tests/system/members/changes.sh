@@ -38,9 +38,14 @@ an_emptied_node_is_replaced_with_the_command_that_status_prints() {
 }
 step an_emptied_node_is_replaced_with_the_command_that_status_prints
 
+# The old disk stops when any node shows it the new layout. That may be before it has greeted sh1.
+sh1_refuses_the_old_disk() {
+    cluster_kill bj1 && rm -f "$CLUSTER_DIR/bj1/data/layout" && cluster_start bj1 &&
+        until_ 20 stopped bj1 && grep -q 'its old data directory' "$CLUSTER_DIR/sh1/log"
+}
 neither_its_old_disk_nor_a_second_empty_one_may_vote() {
-    cluster_kill bj1 && mv "$CLUSTER_DIR"/bj1/{data,new} && mv "$CLUSTER_DIR"/bj1/{old,data} && cluster_start bj1 &&
-        until_ 20 grep -q 'its old data directory' "$CLUSTER_DIR/sh1/log" &&
+    cluster_kill bj1 && mv "$CLUSTER_DIR"/bj1/{data,new} && mv "$CLUSTER_DIR"/bj1/{old,data} &&
+        until_ 20 sh1_refuses_the_old_disk &&
         cluster_kill bj1 && rm -r "$CLUSTER_DIR/bj1/data" && cluster_start bj1 && until_ 20 finding DISK_EMPTY &&
         cluster_kill bj1 && rm -r "$CLUSTER_DIR/bj1/data" && mv "$CLUSTER_DIR"/bj1/{new,data} &&
         rm "$CLUSTER_DIR/bj1/data/layout" && cluster_start bj1 && is_well
