@@ -30,12 +30,18 @@ def has_ended(cluster, user):
 
 def assert_a_clean_end(sites, user):
     """The order ends, the stores become equal, no folder has a message twice, and all is tidy."""
+    def between_probes(dovecot):
+        """The first run of a restarted feed may still come. Its probe folder must go again."""
+        folders = dovecot.adm(f"mailbox list -u {user}")
+        assert WORK_FOLDER + "probe" not in folders, folders
+        return folders, Counter(dovecot.fetch(user, "mailbox guid"))
+
     eventually(lambda: has_ended(sites.cluster, user), seconds=120)
     sites.wait_until_equal(user)
     for site in sites:
-        messages = Counter(site.dovecot.fetch(user, "mailbox guid"))
+        folders, messages = eventually(lambda: between_probes(site.dovecot))
         assert [message for message, n in messages.items() if n > 1] == []
-        assert WORK_FOLDER not in site.dovecot.adm(f"mailbox list -u {user}")
+        assert WORK_FOLDER not in folders
 
 
 @contextlib.contextmanager

@@ -76,7 +76,8 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     for node, finding in ((survivor, "OLD_CLUSTER"), (old, "SUPERSEDED")):
         eventually(lambda: finding in red_findings(node))
     eventually(lambda: left.feed.events("gate.other_cluster"))
-    assert left.dovecot.contents(anna.user) == before
+    # Each refused run makes a probe folder for a moment. A deleted UID would never come back.
+    eventually(lambda: left.dovecot.contents(anna.user), equals=before)
 
     # The sites come back.
     cluster.bind(screen)
