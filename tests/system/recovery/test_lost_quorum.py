@@ -33,6 +33,7 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     sites.wait_until_equal(anna.user, li.user)
     eventually(lambda: [row["messages"] for row in cluster.ask(f"home show {anna.user}")["stores"]],
                equals=[len(anna.accepted)] * 2)
+    eventually(cluster.says_all_mail_is_twice)  # before that, the plan can name no time
     assert "has a quorum" in survivor.ctl("recover --plan", code=None).stdout
 
     # Five messages are recorded and not copied. Of the later ones the record may know nothing.
