@@ -68,17 +68,17 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     before = left.dovecot.contents(anna.user)
     witness.start()
     lost.come_back()
-    guids = dict(listing(lost, anna.user, "hdr.subject guid"))
+    # Each side refuses the runs of the other, and each run has a probe folder for a moment.
+    guids = dict(eventually(lambda: listing(lost, anna.user, "hdr.subject guid")))
     assert [id for id in missing if guids[id] not in named and accepted_at[id] < until] == []
     assert store["messages_only_there"] == named.count("\nmessage,") >= 5
-    gone = set(anna.reads(at=lost)) - missing
+    gone = set(eventually(lambda: anna.reads(at=lost))) - missing
     lost.dovecot.adm(f"expunge -u {anna.user} mailbox INBOX uid 1:{len(gone)}")
     old = cluster.nodes_at(lost.name)[0]
     for node, finding in ((survivor, "OLD_CLUSTER"), (old, "SUPERSEDED")):
         eventually(lambda: finding in red_findings(node))
     eventually(lambda: left.feed.events("gate.other_cluster"))
-    # Each refused run makes a probe folder for a moment. A deleted UID would never come back.
-    eventually(lambda: left.dovecot.contents(anna.user), equals=before)
+    eventually(lambda: left.dovecot.contents(anna.user), equals=before)  # no deleted UID returns
 
     # The sites come back.
     cluster.bind(screen)
