@@ -190,7 +190,9 @@ class Cluster:
         done = self.ctl(f"-o json {line}", code=None)
         works = (0, EXIT_YELLOW, EXIT_RED) + (EXIT_NO_QUORUM,) * (line == "status")
         assert done.returncode in works, f"{line}: {done.stdout}{done.stderr}"
-        return json.loads(done.stdout)
+        answer = json.loads(done.stdout)
+        assert answer["kind"] != "error", f"{line}: {answer['summary']}"
+        return answer
 
     def ask(self, line):
         return self.answer(line)["data"]

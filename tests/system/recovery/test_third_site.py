@@ -29,9 +29,9 @@ def start(sites, *users, nodes=THREE_NODES, feed=None):
 
 
 def lag(cluster):
-    (row,) = cluster.ask("status")["third_stores"]
-    assert row["store"] == "singapore"
-    return row["messages_left"], row["users_waiting"]
+    rows = cluster.ask("status")["third_stores"]
+    assert [row["store"] for row in rows] == ["singapore"]
+    return rows[0]["messages_left"], rows[0]["users_waiting"]
 
 
 def recorded(cluster):
