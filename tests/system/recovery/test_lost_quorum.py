@@ -114,6 +114,7 @@ def test_a_second_survivor_makes_no_second_cluster_and_the_first_never_begins_ag
     bj1, bj2, sh1, sh2, wit1 = cluster.nodes.values()
     cluster.ctl("user assign anna mail-beijing")
     cluster.ctl("dict set prefs key value --user anna")
+    eventually(lambda: "\nvalue\n" in sh1.ctl("dict get prefs key --user anna --local").stdout)
     lab.burn([bj1, bj2, wit1])
     shutil.rmtree(bj1.dir / "data")
     bj1.start()  # an empty node is no obstacle

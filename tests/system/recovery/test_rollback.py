@@ -60,6 +60,7 @@ def test_the_witness_alone_keeps_it_from_voting(cluster, nodes):
     bj1, sh1, _ = nodes
     sh1.take_snapshot()
     write(cluster, "new")
+    eventually(lambda: "\nnew\n" in sh1.ctl("dict get prefs key --user anna --local").stdout)
     sh1.stop()  # it shows its newest mark first
     bj1.kill()
     sh1.go_back()

@@ -173,6 +173,7 @@ def test_singapore_gives_the_new_home_what_only_it_has_got(sites, beijing, shang
     cluster.change("home set --store beijing --to shanghai --old-host-is-off fire", "beijing")
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     anna.gets_mail_by_lmtp(at=shanghai)
+    eventually(lambda: recorded(cluster)["shanghai"], equals=4)
 
     eventually(lambda: "FEED_SILENT" in cluster.findings())  # so the plan does not choose Beijing
     assert cluster.ask(f"repair {ANNA} --plan")["messages"] == 2

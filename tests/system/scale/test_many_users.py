@@ -228,6 +228,7 @@ def test_a_restart_spares_only_users_whose_changes_were_all_copied(sites, beijin
         home.adm(f"save -u {LI} -m Work", input=f"Subject: {text}\n\n{text}\n")
 
     snapshot = home.dir / "snapshot"
+    wait_until_quiet(sites)  # cp fails if a lock file vanishes
     run("cp", "-a", home.home(LI), snapshot)
     save("before the accident")
     sites.wait_until_equal(LI)
