@@ -16,7 +16,7 @@ def eventually(look, equals=ANY_TRUE_VALUE, seconds=DEADLINE_SECONDS):
 
         eventually(lambda: ledger.lost(shanghai), equals=[])
 
-    A failed assertion, program or connection inside look() means "not yet".
+    A failed assertion, program or connection inside look() means "not yet". So does a missing key.
     """
     __tracebackhide__ = True
     began = time.monotonic()
@@ -25,8 +25,8 @@ def eventually(look, equals=ANY_TRUE_VALUE, seconds=DEADLINE_SECONDS):
             last = look()
             if last if equals is ANY_TRUE_VALUE else last == equals:
                 return last
-        except (AssertionError, OSError) as error:
-            last = error
+        except (AssertionError, LookupError, OSError) as error:
+            last = f"{type(error).__name__}: {error}"
         waited = time.monotonic() - began
         if waited > seconds * float(os.environ.get("MQ_PATIENCE", 1)):
             shown = "\n".join(map(str, last[:40])) if last and isinstance(last, list) else last
