@@ -142,8 +142,9 @@ class Client:
     def reads(self, at):
         """Reads all folders by IMAP, and changes no flag."""
         def folders():
-            return [LIST_REPLY.fullmatch(line.decode())[1]
-                    for line in _ok(imap.list()) if rb"\Noselect" not in line]
+            """Dovecot hangs up if the selected folder goes, and the empty probe folder does."""
+            return [LIST_REPLY.fullmatch(line.decode())[1] for line in _ok(imap.list())
+                    if rb"\Noselect" not in line and b"mailquorum-work-probe" not in line]
 
         with self.imap(at) as imap:
             while True:
