@@ -171,8 +171,7 @@ def test_moves_do_not_cost_the_last_sound_text(sites, beijing, shanghai, cluster
     beijing.dovecot.adm(f"mailbox create -u {ANNA} Aside")
     beijing.dovecot.adm(f"move -u {ANNA} Aside mailbox INBOX uid 1")
     beijing.dovecot.adm(f"move -u {ANNA} INBOX mailbox Aside all")
-    sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)
+    sites.wait_until_read_back(ANNA)
     flip_a_byte(file_of(beijing, ANNA, 4))
     eventually(lambda: "UID 4" in damage(cluster))
 
@@ -230,8 +229,7 @@ def test_a_repair_replaces_no_sound_text(sites, beijing, shanghai, cluster, ledg
     anna = ledger.client(ANNA)
     sites.start(ANNA, format="maildir", nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
     anna.gets_mail_by_lmtp(at=beijing, count=6)
-    sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)
+    sites.wait_until_read_back(ANNA)
 
     # The copy needs a refill, and nobody has found the damage at home.
     flip_a_byte(file_of(beijing, ANNA, 2))
@@ -247,8 +245,7 @@ def test_a_move_during_a_repair_does_not_cost_the_sound_text(sites, beijing, sha
     sites.start(ANNA, format="maildir", nodes=THREE_NODES,
                 feed={"copy.scrub_interval": "6s", "feed.lease_ttl": "2s"})
     ledger.client(ANNA).gets_mail_by_lmtp(at=beijing, count=3)
-    sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)
+    sites.wait_until_read_back(ANNA)
     flip_a_byte(file_of(beijing, ANNA, 2))
     eventually(lambda: "UID 2" in damage(cluster))
 

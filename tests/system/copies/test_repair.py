@@ -144,8 +144,7 @@ def test_a_fire_after_a_refill_costs_no_moved_message(sites, beijing, shanghai, 
                                                       anna, full):
     repairs.start(sites, ANNA, full)
     letters = anna.gets_mail_by_lmtp(at=beijing, count=6)
-    sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)  # a message that is not read back is "left", too
+    sites.wait_until_read_back(ANNA)  # a message that is not read back is "left", too
     shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 3")
     eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
 

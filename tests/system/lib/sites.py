@@ -131,3 +131,14 @@ class Sites:
     def wait_until_equal(self, *users):
         __tracebackhide__ = True
         eventually(lambda: self.differences(*users), equals=[])
+
+    def wait_until_read_back(self, user):
+        """Both feeds have read the INBOX. The OK of status may be older than its last message."""
+        __tracebackhide__ = True
+        cluster, home = self.cluster, self.home_of(user)
+        self.wait_until_equal(user)
+        eventually(lambda: [int(row["uidnext"]) for row in
+                            cluster.ask(f"mailbox show {user} INBOX")["mailbox"]["stores"]],
+                   equals=[home.dovecot.number(user, "uidnext")] * 2)
+        eventually(lambda: cluster.copy_status(home.name)["messages_left"], equals=0)
+        eventually(cluster.says_all_mail_is_twice)
