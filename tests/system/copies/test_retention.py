@@ -247,7 +247,7 @@ def test_a_full_disk_stops_the_copying_and_destroys_nothing(sites, beijing, shan
     eventually(lambda: "MQ-COPY-DISK-LOW" in cluster.findings())
     anna.gets_mail_by_lmtp(at=beijing)
     sites.wait_until_equal(ANNA)
-    assert cluster.severity() == "yellow"
+    assert cluster.severity_without_elections() == "yellow"
 
     ballast.write_bytes(bytes(12 << 20))
     eventually(lambda: pager.pages("red MQ-COPY-DISK-FULL"))

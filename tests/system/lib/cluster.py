@@ -27,6 +27,7 @@ preference = beijing shanghai
 """
 # Tests share two busy processors. Fewer heartbeats cost less, and cause fewer elections.
 SETTINGS = {"raft.heartbeat": "150ms", "raft.election_timeout": "1s"}
+OF_A_STALL = {"NO_QUORUM", "QUORUM_LOST", "QUORUM_MARGIN", "NO_LEADER", "UNCONFIRMED", "SITE_DOWN"}
 EXIT_YELLOW, EXIT_RED, EXIT_NO_QUORUM = 10, 11, 12
 
 
@@ -218,6 +219,14 @@ class Cluster:
 
     def severity(self):
         return self.answer("status")["severity"]
+
+    def severity_without_elections(self):
+        """Returns that of the first answer in which no stall of a node plays a part."""
+        def look():
+            status = self.answer("status")
+            assert not OF_A_STALL & {message["id"] for message in status["messages"]}, status
+            return status["severity"]
+        return eventually(look)
 
     def findings(self):
         """Returns the messages of `status` by their ids."""
