@@ -11,8 +11,8 @@
  * one answer counts and says that it has no quorum. `explain` names a shard whose explanation is
  * fetched too. */
 enum status status_fetch(struct ctl *c, int explain);
-/* The same for a change, which must not end because its only node is slow once. UNREACHABLE,
- * TIMEOUT or CLOSED: no node has answered in five rounds, or before the command's deadline. */
+/* The same for a change or a slow command, which must not end because its only node is slow once.
+ * UNREACHABLE, TIMEOUT or CLOSED: no node has answered in five rounds, or before the deadline. */
 enum status status_fetch_patiently(struct ctl *c);
 /* These three add findings of the node to the screen as messages, and return their severity: those
  * about the cluster and all feeds, those about v->said->feeds[feed], and the one about mail. */

@@ -132,7 +132,7 @@ static const Mq__FeedStatus *bound_elsewhere(const struct pair *p)
 /* changes: the command will change the pair, so neither store may have another partner. */
 static enum status pair_read(struct ctl *c, struct pair *p, bool changes)
 {
-    if (status_fetch(c, STATUS_EXPLAIN_NOTHING) != OK) {
+    if (status_fetch_patiently(c) != OK) {
         return c->error.status;
     }
     if (!choose(p, &c->arguments, c->view)) {

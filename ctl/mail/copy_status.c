@@ -123,7 +123,7 @@ enum status run_copy_status(struct ctl *c)
     struct screen *s = ctl_screen(c, "copy_status");
     screen_table(s, "stores", columns);
     screen_set(s, "repairs", json_array());
-    enum status status = status_fetch(c, STATUS_EXPLAIN_NOTHING);
+    enum status status = status_fetch_patiently(c);
     status = status == OK ? store_sums_fetch(c, false, &sums) : status;
     status = status == OK ? home_look_each(c, NULL, true, show_repair, s) : status;
     if (status == OK) {

@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from lib.cluster import EXIT_NO_QUORUM, EXIT_RED, FIVE_NODES, THREE_NODES, printed
+from lib.cluster import EXIT_NO_QUORUM, EXIT_RED, EXIT_YELLOW, FIVE_NODES, THREE_NODES, printed
 from lib.lab import Process
 from lib.repairs import assert_a_clean_end, listing, mail_keeps_coming
 from lib.wait import eventually
@@ -92,9 +92,15 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     cluster.wait_until_whole()
 
 
-@pytest.mark.seconds(35)
+@pytest.mark.seconds(45)
 def test_slow_commands_say_soon_that_the_quorum_is_lost(cluster, lab):
     cluster.start(THREE_NODES)
+    cluster.nodes["sh1"].freeze()  # one missed round of questions is no reason to end
+    command = cluster.background("copy status --node sh1")
+    time.sleep(4)
+    cluster.nodes["sh1"].thaw()
+    assert command.wait() in (0, EXIT_YELLOW)
+
     lab.burn([cluster.nodes["bj1"], cluster.nodes["wit1"]])
     eventually(lambda: cluster.ctl("status", EXIT_NO_QUORUM))
     lines = "copy status", "report lost-site beijing", "home set --store a --to b --plan"
