@@ -416,6 +416,10 @@ enum status run_recover(struct ctl *c)
                          "run this on a surviving data node, without --node: clusterctl recover "
                          "--config " NODE_CONFIG_FILE);
     }
+    if (c->arguments.options.timeout_ms != 0 && c->arguments.options.timeout_ms < 2 * ELECTION_MS) {
+        return ctl_usage(c, "recover first waits for an election. Give it --timeout %us or more",
+                         2 * ELECTION_MS / 1000);
+    }
     text_format(r.file, sizeof(r.file), "%s", c->config.bootstrap);
     text_format(r.dir, sizeof(r.dir), "%s", dirname(r.file));
     text_format(r.file, sizeof(r.file), "%s/recover.mqsnap", r.dir);

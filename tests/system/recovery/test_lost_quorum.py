@@ -103,6 +103,7 @@ def test_slow_commands_say_soon_that_the_quorum_is_lost(cluster, lab):
 
     lab.burn([cluster.nodes["bj1"], cluster.nodes["wit1"]])
     eventually(lambda: cluster.ctl("status", EXIT_NO_QUORUM))
+    assert "--timeout 10s" in cluster.nodes["sh1"].ctl("recover --plan --timeout 3s", None).stderr
     lines = "copy status", "report lost-site beijing", "home set --store a --to b --plan"
     for command in [cluster.background(line) for line in lines]:
         assert command.wait() == EXIT_RED  # long before its own limit of ten minutes
