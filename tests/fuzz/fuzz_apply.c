@@ -15,7 +15,10 @@
  *     d0..ef   the batch ends and is applied; from e0 on it is committed too;
  *              the low bits move the time
  *     f0..f7   raw entry: u8 size, bytes of the payload
- *     f8..ff   the last built command again */
+ *     f8..ff   the last built command again
+ *
+ * A new field in a command changes the meaning of such inputs. So an input may also be "LOG!" and
+ * a log of tests/recorded, which keeps its meaning. It is applied to an empty store. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -28,6 +31,7 @@
 #define STEPS_MAX   400u
 #define REPLAY      1u
 #define COPIES_EACH 8u
+#define LOG_MAGIC   "LOG!"
 
 static struct {
     struct rig rig;
@@ -148,22 +152,29 @@ static void on_answer(void *arg, uint64_t index, uint32_t ordinal, enum status s
     block_unref(payload);
 }
 
-/* Takes the block. Two entries stop a replica, and have to: one with a level that this version does
- * not know, and the skip of an entry that the replica has not skipped. */
-static void entry(struct block *b)
+/* Two entries stop a replica, and have to: one with a level that this version does not know, and
+ * the skip of an entry that the replica has not skipped. Returns false for those. */
+static bool apply_to(struct rig *r, struct block *b)
 {
     struct batch_header h;
     struct db_sink sink = {on_answer, NULL};
     enum status s = batch_decode_header((struct bytes){b->data, b->size}, &h);
-    if (s == STATUS_VERSION ||
-        (s == OK && h.skip_index != 0 && h.skip_index != fuzz.rig.index + 1)) {
-        block_unref(b);
-        return;
+    if (s == STATUS_VERSION || (s == OK && h.skip_index != 0 && h.skip_index != r->index + 1)) {
+        return false;
     }
-    struct db_entry e = {fuzz.rig.index + 1, 1, b};
-    CHECK_OK(db_apply(fuzz.rig.db, &e, 1, &sink, NULL));
-    fuzz.rig.index++;
-    fuzz.log[fuzz.log_n++] = b;
+    struct db_entry e = {++r->index, 1, b};
+    CHECK_OK(db_apply(r->db, &e, 1, &sink, NULL));
+    return true;
+}
+
+/* Takes the block. */
+static void entry(struct block *b)
+{
+    if (apply_to(&fuzz.rig, b)) {
+        fuzz.log[fuzz.log_n++] = b;
+    } else {
+        block_unref(b);
+    }
 }
 
 static void end_batch(void)
@@ -276,11 +287,33 @@ static void replay(struct digest wanted)
     rig_check_digest(&fuzz.rig);
 }
 
+/* tests/unit/storage/test_recorded.c has the form. */
+static void apply_log(struct source *s)
+{
+    struct rig r;
+    struct bytes head = source_bytes(s, 8);
+    rig_open(&r, head.size == 8 ? head.data[0] % SHARDS_MAX : 0);
+    while ((head = source_bytes(s, 8)).size == 8) {
+        struct bytes batch = source_bytes(s, get_le32(head.data));
+        struct block *b = block_copy(batch.data, batch.size);
+        CHECK(b != NULL);
+        (void)apply_to(&r, b);
+        block_unref(b);
+    }
+    rig_check_digest(&r);
+    rig_close(&r);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *in, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *in, size_t size)
 {
     fuzz.source.at = in;
     fuzz.source.end = in + size;
+    if (size >= strlen(LOG_MAGIC) && memcmp(in, LOG_MAGIC, strlen(LOG_MAGIC)) == 0) {
+        fuzz.source.at += strlen(LOG_MAGIC);
+        apply_log(&fuzz.source);
+        return 0;
+    }
     memcpy(fuzz.source.tokens, fuzz.base_tokens, sizeof(fuzz.base_tokens));
     fuzz.rig.time_ms = 1000000;
     fuzz.log_n = 0;
