@@ -1,25 +1,32 @@
 /* Any bytes as the two directions of a run of dsync. Whatever the pieces, the same passes and the
- * run ends in the same way. What passes to the copy is a stream that the parser understands, and
- * has no deletion.
+ * run ends in the same way. What passes to a copy that receives is a stream that the parser
+ * understands, and has no deletion.
  *
- *   input: u8 flags (1: a refill), u8 size of the pieces, then bytes of the home; ff: the
- *   other side goes on. Both sides have greeted before. */
+ *   input: u8 flags, u8 size of the pieces, then bytes of the home; ff: the other side goes on.
+ *   Both sides have named their fields before. */
 #include "mailhost/copy/deletion_filter.h"
 
 #include <string.h>
 
 #include "base/must.h"
 
-#define FIELDS                                                                  \
-    "VERSION\tdsync\t3\t5\n"                                                    \
-    "Hhostname\tbackup_recv\tno_backup_overwrite\n"                             \
-    "Smailbox_guid\tlast_common_uid\tlast_messages_count\n"                     \
-    "Nname\texistence\tmailbox_guid\tuid_next\tlast_renamed_or_created"         \
-    "\tsubscribed\tlast_subscription_change\n"                                  \
-    "Dhierarchy_sep\tescape_char\tmailboxes\tdirs\tunsubscribes\n"              \
-    "Bmailbox_guid\tuid_next\tmessages_count\n"                                 \
-    "Atype\tkey\tstream\nCtype\tuid\tguid\nRguid\tuid\nMguid\tuid\tstream\n.\n" \
-    "Hx\t\t\n"
+#define FIELDS                                                                   \
+    "VERSION\tdsync\t3\t5\n"                                                     \
+    "Hhostname\tbackup_recv\tno_backup_overwrite\tsync_ns_prefix\tbackup_send\n" \
+    "Smailbox_guid\tlast_common_uid\tlast_messages_count\n"                      \
+    "Nname\texistence\tmailbox_guid\tuid_next\tlast_renamed_or_created"          \
+    "\tsubscribed\tlast_subscription_change\n"                                   \
+    "Dhierarchy_sep\tescape_char\tmailboxes\tdirs\tunsubscribes\n"               \
+    "Bmailbox_guid\tuid_next\tmessages_count\n"                                  \
+    "Atype\tkey\tstream\nRguid\tuid\nMguid\tuid\tstream\n"                       \
+    "Ctype\tuid\tguid\tmodseq\tfinal_flags\tadd_flags\tremove_flags\n.\n"
+#define HELLO "Hx\t\t\n"
+
+#define REFILLS 1u
+#define FOLLOWS 2u
+/* Only with all of these bits do both sides say hello by themselves. Then bits 2 to 4 are the
+ * enum mail_way. */
+#define GREETS 0xe0u
 
 #define SWITCH 0xff
 
@@ -42,22 +49,40 @@ static enum status take(struct deletion_filter *b, bool from_home, const uint8_t
     return status;
 }
 
-static enum deletion_filter_end run(const uint8_t *data, size_t size, size_t piece, bool refills,
+static enum mail_way way_of(uint8_t flags)
+{
+    return (flags & GREETS) == GREETS ? (enum mail_way)((flags & ~GREETS) / 4 % MAIL_WAYS)
+           : (flags & REFILLS) != 0   ? MAIL_REFILL
+                                      : MAIL_TO_COPY;
+}
+
+static void on_named(void *arg, const struct deletion *d)
+{
+    (void)arg;
+    must(d->uid != 0 || uuid_zero(&d->guid));
+}
+
+static enum deletion_filter_end run(const uint8_t *data, size_t size, size_t piece, uint8_t flags,
                                     struct buffer *to_copy)
 {
-    static const struct setting_list none;
+    static const struct setting_list namespaces = {1, {"Public/"}};
+    const char *start = (flags & GREETS) == GREETS ? FIELDS : FIELDS HELLO;
     struct buffer to_home = {0};
     struct deletion_filter b;
-    struct uuid source;
-    memset(&source, 0x11, sizeof(source));
+    struct deletion bad = {.uid = 7};
+    memset(&bad.mailbox, 0x11, sizeof(bad.mailbox));
     deletion_filter_init(
-        &b, &(struct deletion_filter_rules){.way = refills ? MAIL_REFILL : MAIL_TO_COPY,
-                                            .source = source,
+        &b, &(struct deletion_filter_rules){.way = way_of(flags),
+                                            .follows = (flags & FOLLOWS) != 0,
+                                            .source = bad.mailbox,
+                                            .unreadable = {(const uint8_t *)&bad, sizeof(bad)},
                                             .prefix = "",
-                                            .namespaces = &none});
+                                            .namespaces = &namespaces,
+                                            .left_out = on_named,
+                                            .offered = on_named});
     bool from_home = true;
-    must(take(&b, true, (const uint8_t *)FIELDS, strlen(FIELDS), to_copy, &to_home) == OK);
-    must(take(&b, false, (const uint8_t *)FIELDS, strlen(FIELDS), to_copy, &to_home) == OK);
+    must(take(&b, true, (const uint8_t *)start, strlen(start), to_copy, &to_home) == OK);
+    must(take(&b, false, (const uint8_t *)start, strlen(start), to_copy, &to_home) == OK);
     enum status status = OK;
     for (size_t at = 0, n; at < size && status == OK; at += n) {
         const uint8_t *end = memchr(data + at, SWITCH, size - at);
@@ -104,10 +129,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 2) {
         return 0;
     }
-    enum deletion_filter_end end = run(data + 2, size - 2, size, data[0] & 1, &whole);
-    must(run(data + 2, size - 2, (size_t)data[1] + 1, data[0] & 1, &parts) == end);
+    enum deletion_filter_end end = run(data + 2, size - 2, size, data[0], &whole);
+    must(run(data + 2, size - 2, (size_t)data[1] + 1, data[0], &parts) == end);
     must(whole.size == parts.size && memcmp(whole.data, parts.data, whole.size) == 0);
-    read_again(&whole);
+    if (way_of(data[0]) <= MAIL_REFILL) { /* on the way home the copy only sends */
+        read_again(&whole);
+    }
     buffer_deinit(&whole);
     buffer_deinit(&parts);
     return 0;
