@@ -83,9 +83,12 @@ def test_new_mail_hides_no_home_that_went_back_to_a_snapshot(sites, beijing, sha
 
     # Mail programs have seen other messages under these UIDs, so they must load all again.
     uidvalidity = beijing.dovecot.number(ANNA, "uidvalidity") + 100
+    shanghai.feed.freeze()  # a run would take the new number to the copy within seconds
     beijing.dovecot.adm(f"mailbox update --uid-validity {uidvalidity} -u {ANNA} INBOX")
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=len(anna.accepted))
     eventually(lambda: not cluster.says_all_mail_is_twice())
     cluster.change(f"repair {ANNA}", confirm=ANNA)
+    shanghai.feed.thaw()
     repairs.assert_a_clean_end(sites, ANNA)
     assert ledger.lost(beijing) == ledger.lost(shanghai) == []
     eventually(cluster.says_all_mail_is_twice)
