@@ -167,6 +167,23 @@ class Thief:
                                     (struct.pack("<7Q", 1, 1, 1, 7, FAR, 7, 0), b"")):
                 yield frame(kind, header, payload)
 
+    @contextlib.contextmanager
+    def does(self, work):
+        stop = threading.Event()
+        thread = threading.Thread(target=work, args=[stop], daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            stop.set()
+            thread.join()
+
+    def repeat_the_view(self, stop):
+        """A node believes a view for one second, and one screen can take longer."""
+        while not stop.wait(0.2):
+            for to in (1, 2):
+                self.send(to, self.view())
+
     def hold_the_lead(self, stop):
         """Raises the term faster than an election can."""
         while not stop.wait(0.02):
@@ -218,12 +235,11 @@ def test_no_frame_of_a_witness_changes_anything(thief, cluster):
     assert all(shard.term < 1000 for shard in thief.shards)
 
     def screens():
-        for to in (1, 2):
-            thief.send(to, thief.view())
         return " ".join(cluster.screen(line) for line in (
             "status", "status --node wit1 -v", "-o json status", "members", "shards", "feed list",
             "explain mail-beijing", "events", "verify", "config get"))
-    assert "evil" not in eventually(lambda: "CROWDED" in (all := screens()) and all)
+    with thief.does(thief.repeat_the_view):
+        assert "evil" not in eventually(lambda: "CROWDED" in (all := screens()) and all)
 
     writes_in_each_shard(cluster, "second")
     assert cluster.ctl("dict get prefs brief --user anna").stdout == "x\n"
@@ -233,14 +249,10 @@ def test_no_frame_of_a_witness_changes_anything(thief, cluster):
 @pytest.mark.seconds(30)
 def test_each_shard_takes_writes_after_the_revocation(thief, cluster):
     thief.learn_positions()
-    stop = threading.Event()
-    threading.Thread(target=thief.hold_the_lead, args=[stop], daemon=True).start()
-    try:
+    with thief.does(thief.hold_the_lead):
         eventually(lambda: cluster.ctl("user assign bo mail-beijing --timeout 2s", None).returncode)
         cluster.change("cert revoke node wit1", confirm="wit1")
         writes_in_each_shard(cluster, "again")
-    finally:
-        stop.set()
     assert "member replace wit1" in eventually(lambda: cluster.findings().get("REVOKED"))["hint"]
 
     thief.door.shutdown(socket.SHUT_RDWR)
