@@ -116,9 +116,8 @@ def test_an_ordinary_day_pages_nobody_and_lost_mail_pages_once(sites, beijing, s
     assert cluster.held_users() == set()
 
     # One large deletion is a note, and its command brings the mail back.
-    eventually(lambda: cluster.findings()["DELETED"]["text"].startswith(
-        f"220 messages of {sorry.user} were deleted. "))
-    note = eventually(lambda: cluster.findings()["DELETED"])
+    note = cluster.findings()["DELETED"]
+    assert note["text"].startswith(f"220 messages of {sorry.user} were deleted. ")
     cluster.change(re.search("clusterctl (undelete .*) --plan", note["hint"])[1], sorry.user)
     eventually(lambda: calm(lambda: set(sorry.reads(at=beijing))), equals=sorry.accepted)
     eventually(lambda: calm(lambda: "DELETED" not in cluster.findings()))

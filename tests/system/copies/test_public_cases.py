@@ -250,7 +250,7 @@ def test_damaged_maildirs_are_repaired_also_over_quota(sites, beijing, shanghai,
         file.unlink()
     eventually(lambda: [user for user in (emptied, cut, uidlist)
                         if user not in cluster.screen("status")], equals=[])
-    eventually(lambda: re.search(r"UID 2 in mailbox \W?INBOX", cluster.screen("status")))
+    assert re.search(r"UID 2 in mailbox \W?INBOX", cluster.screen("status"))
 
     eventually(lambda: len(cluster.ask("repair beijing --plan")["users"]), equals=3)
     cluster.change("repair beijing", confirm="beijing")
