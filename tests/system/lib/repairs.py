@@ -28,20 +28,26 @@ def has_ended(cluster, user):
     return cluster.ask(f"home show {user}")["repair"] is None
 
 
+def between_probes(look):
+    """Returns the first result of look() without a probe folder, which must go again by itself.
+
+    The first run of a feed makes that folder, and so does each refused run after it.
+    """
+    def without_a_probe():
+        seen = look()
+        assert WORK_FOLDER + "probe" not in str(seen), seen
+        return [seen]
+    return eventually(without_a_probe)[0]
+
+
 def assert_a_clean_end(sites, user):
     """The order ends, the stores become equal, no folder has a message twice, and all is tidy."""
-    def between_probes(dovecot):
-        """The first run of a restarted feed may still come. Its probe folder must go again."""
-        folders = dovecot.adm(f"mailbox list -u {user}")
-        assert WORK_FOLDER + "probe" not in folders, folders
-        return folders, Counter(dovecot.fetch(user, "mailbox guid"))
-
     eventually(lambda: has_ended(sites.cluster, user), seconds=120)
     sites.wait_until_equal(user)
     for site in sites:
-        folders, messages = eventually(lambda: between_probes(site.dovecot))
+        messages = between_probes(lambda: Counter(site.dovecot.fetch(user, "mailbox guid")))
         assert [message for message, n in messages.items() if n > 1] == []
-        assert WORK_FOLDER not in folders
+        assert WORK_FOLDER not in between_probes(lambda: site.dovecot.adm(f"mailbox list -u {user}"))
 
 
 @contextlib.contextmanager

@@ -8,7 +8,7 @@ import pytest
 
 from lib.cluster import EXIT_NO_QUORUM, EXIT_RED, EXIT_YELLOW, FIVE_NODES, THREE_NODES, printed
 from lib.lab import Process
-from lib.repairs import assert_a_clean_end, listing, mail_keeps_coming
+from lib.repairs import assert_a_clean_end, between_probes, listing, mail_keeps_coming
 from lib.wait import eventually
 
 
@@ -68,8 +68,7 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     before = left.dovecot.contents(anna.user)
     witness.start()
     lost.come_back()
-    # Each side refuses the runs of the other, and each run has a probe folder for a moment.
-    guids = dict(eventually(lambda: listing(lost, anna.user, "hdr.subject guid")))
+    guids = dict(between_probes(lambda: listing(lost, anna.user, "hdr.subject guid")))
     assert [id for id in missing if guids[id] not in named and accepted_at[id] < until] == []
     assert store["messages_only_there"] == named.count("\nmessage,") >= 5
     gone = set(anna.reads(at=lost)) - missing
@@ -78,7 +77,7 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     for node, finding in ((survivor, "OLD_CLUSTER"), (old, "SUPERSEDED")):
         eventually(lambda: finding in red_findings(node))
     eventually(lambda: left.feed.events("gate.other_cluster"))
-    eventually(lambda: left.dovecot.contents(anna.user), equals=before)  # no deleted UID returns
+    assert between_probes(lambda: left.dovecot.contents(anna.user)) == before
 
     # The sites come back.
     cluster.bind(screen)
