@@ -96,7 +96,7 @@ def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shangha
         client.gets_files(at=beijing, count=3, directory=".Work")
     sites.start(*users, LI, WIPED, nodes=THREE_NODES)
     li.gets_mail_by_lmtp(at=shanghai, count=5)
-    originals = everywhere(beijing)
+    originals = repairs.between_probes(lambda: everywhere(beijing))
     eventually(cluster.says_all_mail_is_twice, seconds=seconds)
     eventually(lambda: ledger.lost(shanghai), equals=[], seconds=seconds)
     sites.wait_until_equal(LI)

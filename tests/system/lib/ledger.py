@@ -142,9 +142,8 @@ class Client:
     def reads(self, at):
         """Reads all folders by IMAP, and changes no flag."""
         def folders():
-            """Dovecot hangs up if the selected folder goes, and the empty probe folder does."""
-            return [LIST_REPLY.fullmatch(line.decode())[1] for line in _ok(imap.list())
-                    if rb"\Noselect" not in line and b"mailquorum-work-probe" not in line]
+            return [LIST_REPLY.fullmatch(line.decode())[1]
+                    for line in _ok(imap.list()) if rb"\Noselect" not in line]
 
         with self.imap(at) as imap:
             while True:

@@ -71,7 +71,7 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     guids = dict(between_probes(lambda: listing(lost, anna.user, "hdr.subject guid")))
     assert [id for id in missing if guids[id] not in named and accepted_at[id] < until] == []
     assert store["messages_only_there"] == named.count("\nmessage,") >= 5
-    gone = set(anna.reads(at=lost)) - missing
+    gone = set(between_probes(lambda: anna.reads(at=lost))) - missing
     lost.dovecot.adm(f"expunge -u {anna.user} mailbox INBOX uid 1:{len(gone)}")
     old = cluster.nodes_at(lost.name)[0]
     for node, finding in ((survivor, "OLD_CLUSTER"), (old, "SUPERSEDED")):
