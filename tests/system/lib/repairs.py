@@ -47,7 +47,8 @@ def assert_a_clean_end(sites, user):
     for site in sites:
         messages = between_probes(lambda: Counter(site.dovecot.fetch(user, "mailbox guid")))
         assert [message for message, n in messages.items() if n > 1] == []
-        assert WORK_FOLDER not in between_probes(lambda: site.dovecot.adm(f"mailbox list -u {user}"))
+        folders = between_probes(lambda: site.dovecot.adm(f"mailbox list -u {user}"))
+        assert WORK_FOLDER not in folders
 
 
 @contextlib.contextmanager
