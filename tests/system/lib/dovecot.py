@@ -88,7 +88,9 @@ class Dovecot(Process):
         self.write_users()
 
     def write_users(self):
-        self.users_file.write_text("".join(f"{user}\n" for user in self.users))
+        new = self.dir / "users.new"  # a feed takes an empty list for an accident
+        new.write_text("".join(f"{user}\n" for user in self.users))
+        new.rename(self.users_file)
         self._write_passwd()
 
     def _write_passwd(self):
