@@ -109,6 +109,8 @@ class Sites:
                             "*@shanghai.test=mail-shanghai'", confirm="users.shard")
         for site in self:
             site.feed.start()
+        for site in self:  # Dovecot drops its hints until then
+            eventually(lambda: site.feed.events("feed.started"))
 
     def pair(self):
         addresses = " ".join(f"{site.name}@localhost:{site.copy_port}" for site in self)
