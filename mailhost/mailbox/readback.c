@@ -23,9 +23,17 @@ static void want(struct readback_box *b, enum read_pass pass, uint32_t uid)
     *at = uid != 0 && (*at == 0 || uid < *at) ? uid : *at;
 }
 
+/* The pause after a batch is its share of the interval. It follows the count of the store, which is
+ * far too low until a feed that has just started has visited its users. */
+static bool pause_is_over(const struct readback *r)
+{
+    uint64_t share_ms = r->world->config->scrub_interval_ms / 2 * r->scrubbed_n / (r->messages + 1);
+    return now_ms(r) >= r->scrub_at_ms + share_ms;
+}
+
 static bool may_scrub(const struct readback *r, const struct feed_user *u)
 {
-    return u->readback.hurries || (u == r->scrubbed && now_ms(r) >= r->scrub_at_ms);
+    return u->readback.hurries || (u == r->scrubbed && pause_is_over(r));
 }
 
 /* NULL: no mailbox has work for this pass. */
@@ -146,10 +154,9 @@ static void batch_over(struct readback_lane *l, const char *failure)
         want(&m->readback, l->pass, failure != NULL ? l->first_uid : l->next_uid);
         m->readback.scrub_ms = l->pass == PASS_SCRUB ? l->scrub_ms : m->readback.scrub_ms;
     }
-    if (l->pass == PASS_SCRUB && u == r->scrubbed) {
-        uint64_t share_ms =
-            r->world->config->scrub_interval_ms / 2 * l->listed_n / (r->messages + 1);
-        r->scrub_at_ms = r->wrong_n > 0 ? r->scrub_at_ms : now_ms(r) + share_ms;
+    if (l->pass == PASS_SCRUB && u == r->scrubbed && r->wrong_n == 0) {
+        r->scrub_at_ms = now_ms(r);
+        r->scrubbed_n = l->listed_n;
     }
     if (!r->open) {
         return;
@@ -232,6 +239,7 @@ static void compare_flags(struct readback_lane *l)
     if (r->wrong_n > 0) {
         r->wrong_in = l->mailbox;
         r->scrub_at_ms = now_ms(r) + READBACK_FLAGS_MS;
+        r->scrubbed_n = 0;
         l->next_uid = l->first_uid;
     }
 }
@@ -496,7 +504,7 @@ void readback_tick(struct readback *r)
             enqueue(r, u);
         }
     }
-    if (now_ms(r) >= r->scrub_at_ms) {
+    if (pause_is_over(r)) {
         next_in_turn(r);
     }
     start_lanes(r);

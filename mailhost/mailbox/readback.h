@@ -56,7 +56,8 @@ struct readback {
     bool open;
     struct list due, resting, in_turn; /* users */
     struct feed_user *scrubbed;        /* whose turn it is; NULL: nobody's */
-    uint64_t scrub_at_ms;              /* of its next batch */
+    uint64_t scrub_at_ms;              /* the pause before the next batch begins then */
+    uint32_t scrubbed_n;               /* the pause is the share of so many messages */
     /* The messages of its last batch that had other flags, with those of the record. */
     struct read_message wrong[READER_MESSAGES_MAX];
     uint32_t wrong_n;

@@ -160,6 +160,20 @@ def test_an_unreadable_dbox_file_is_named(sites, beijing, cluster, ledger):
     assert_all_is_well(sites, ledger, ANNA)
 
 
+@pytest.mark.seconds(30)
+def test_the_scrub_goes_on_after_a_batch_that_came_before_the_count(sites, beijing, cluster,
+                                                                    ledger):
+    """The second sweep is the first that counts the store, and the count sets the pace."""
+    ledger.client(ANNA).gets_files(at=beijing, count=100)
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES,
+                feed={"copy.scrub_interval": "6s", "dovecot.sweep_interval": "10s"})
+    sites.wait_until_read_back(ANNA)
+    flip_a_byte(file_of(beijing, ANNA, 1))
+    eventually(lambda: "1 message is damaged: UID 1" in damage(cluster))
+    flip_a_byte(file_of(beijing, ANNA, 2))
+    eventually(lambda: "2 messages are damaged" in damage(cluster))
+
+
 @pytest.mark.seconds(50)
 def test_moves_do_not_cost_the_last_sound_text(sites, beijing, shanghai, cluster, ledger):
     anna = ledger.client(ANNA)
