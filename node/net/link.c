@@ -166,10 +166,12 @@ static enum status on_hello(struct link_channel *ch, const struct frame *f)
     ch->pong_ms = ch->up_ms = clock_monotonic_ms(&clock_system);
     ch->ping_sent_ms = ch->waited_ms = 0;
     lookup_answered(&l->lookup, &ch->connection.tcp);
-    if (ch->channel == CHANNEL_CONTROL && l->held_incarnation == g.incarnation) {
-        l->breaks_ms[l->breaks_next++ % BREAKS_KEPT] = ch->pong_ms;
+    if (ch->channel == CHANNEL_CONTROL) { /* the other channel may have been greeted first */
+        if (l->held_incarnation == g.incarnation) {
+            l->breaks_ms[l->breaks_next++ % BREAKS_KEPT] = ch->pong_ms;
+        }
+        l->held_incarnation = g.incarnation;
     }
-    l->held_incarnation = g.incarnation;
     link_greeted(l, &g);
     l->answer = ANSWER_GOOD;
     l->text[0] = '\0';

@@ -92,7 +92,7 @@ struct link {
     int64_t clock_offset_us;         /* the other's wall clock minus ours */
     uint64_t clock_error_us;         /* half a round trip; 0: not known */
     uint64_t issued_ms;              /* of the last certificate that it has shown; 0: none yet */
-    uint64_t held_incarnation;       /* of the other when this connection was last made */
+    uint64_t held_incarnation;       /* of the other when the control channel was last made */
     uint64_t breaks_ms[BREAKS_KEPT]; /* when it came back to the same life of the other, a ring */
     uint32_t breaks_next;
     char text[160]; /* why it is down */
