@@ -141,17 +141,21 @@ class Client:
 
     def reads(self, at):
         """Reads all folders by IMAP, and changes no flag."""
-        def folders():
+        def folders(imap):
             return [LIST_REPLY.fullmatch(line.decode())[1]
                     for line in _ok(imap.list()) if rb"\Noselect" not in line]
 
-        with self.imap(at) as imap:
-            while True:
-                listed = folders()
-                try:
+        while True:
+            listed = None
+            try:
+                with self.imap(at) as imap:
+                    listed = folders(imap)
                     return [id for folder in listed for id, _ in self._read(imap, folder)]
-                except imaplib.IMAP4.error as error:  # a work folder of the feed may have gone
-                    if "[NONEXISTENT]" not in str(error) or folders() == listed:
+            except OSError:  # Dovecot ends the session if the feed deletes the selected folder
+                if listed is None:
+                    raise
+                with self.imap(at) as imap:
+                    if folders(imap) == listed:
                         raise
 
     def deletes(self, ids, at, folder="INBOX"):
