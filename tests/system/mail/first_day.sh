@@ -83,6 +83,12 @@ true_now() { # LINE STATE
     [[ $LINE =~ $1 && $nagios == "MAILQUORUM $2 - "* ]] &&
         [[ $(lost_site beijing) -eq $(only_at mx1 mx2) && $(lost_site shanghai) -eq $(only_at mx2 mx1) ]]
 }
+# A lead that moves home later would hide the counts of its shard for a second.
+true_and_settled() { # LINE STATE
+    local missing=nothing
+    [[ $1 == ^ORANGE* ]] || missing=$(cluster_missing_ home)
+    true_now "$@" && [[ $missing == nothing ]]
+}
 
 once() { echo "^YELLOW MAIL_ONCE: $1 messages? [^ ]* exists? at one site only"; }
 
@@ -90,8 +96,9 @@ once() { echo "^YELLOW MAIL_ONCE: $1 messages? [^ ]* exists? at one site only"; 
 after() {
     local event=$1 before worst i line
     before=$(severity "$LINE") SEEN=''
-    until_ 90 true_now "$2" "$3" || {
+    until_ 90 true_and_settled "$2" "$3" || {
         cat "$HOST/status"
+        cluster_missing_ home
         cluster_ctl status --nagios
         fail "after \"$event\": wanted '$2' and $3; lost-site says $(lost_site beijing) and $(lost_site shanghai)," \
             "Dovecot says $(only_at mx1 mx2) and $(only_at mx2 mx1)"
