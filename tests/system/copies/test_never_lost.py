@@ -29,8 +29,12 @@ class Day:
 
     def holds(self, site, user):
         """Returns {id: (folder, uid)}, without work folders."""
-        rows = site.dovecot.table(f"fetch -u {user} 'hdr.subject mailbox uid' all", code=None)
-        return {row[0]: row[1:] for row in rows if repairs.WORK_FOLDER not in row[1]}
+        def look():
+            rows = site.dovecot.table(f"fetch -u {user} 'hdr.subject mailbox uid' all", code=None)
+            # doveadm leaves out the subject of a message that goes meanwhile. The columns shift.
+            assert all(len(row) == 3 and row[2].isdigit() for row in rows), rows
+            return [rows]
+        return {row[0]: row[1:] for row in eventually(look)[0] if repairs.WORK_FOLDER not in row[1]}
 
     def step(self):
         client = self.random.choice(self.clients)
