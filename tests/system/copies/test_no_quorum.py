@@ -43,6 +43,10 @@ def test_mail_is_copied_while_the_nodes_are_dead(sites, beijing, shanghai, clust
     sites.pair()  # so the partner stands in no configuration file
     gets_mail_and_flags()
     eventually(cluster.says_all_mail_is_twice)
+    for user in users:  # a feed learns the home of a new user some seconds after the record
+        home = sites.home_of(user)
+        file = home.feed.settings["feed.state_directory"] / "homes"
+        eventually(lambda: f"\t{home.name}\t{user}\n" in file.read_text())
 
     lab.burn(list(cluster.nodes.values()))
     gets_mail_and_flags()

@@ -30,8 +30,7 @@ def start_with_mail_at_both_sites(sites, anna, full, inbox=30):
     home.adm(f"copy -u {ANNA} Work/2026 mailbox INBOX uid 20:29")
     home.set_attributes(ANNA)
     anna.gets_mail_by_lmtp(at=sites.beijing)  # its run also takes the attributes along
-    sites.wait_until_equal(ANNA)
-    eventually(sites.cluster.says_all_mail_is_twice)
+    sites.wait_until_read_back(ANNA)
 
 
 def lose_disk(site):

@@ -144,6 +144,7 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
     anna, home = ledger.client(ANNA), beijing.dovecot
     sites.start(ANNA, nodes=THREE_NODES, feed={"feed.lease_ttl": "2s"})
     anna.gets_mail_by_lmtp(at=beijing, count=5)
+    sites.wait_until_read_back(ANNA)  # before that, the snapshot could have half a probe folder
     eventually(lambda: run_program("cp", "-aT", home.home(ANNA), lab.dir / "snapshot"))
     anna.gets_mail_by_lmtp(at=beijing, count=2)
     eventually(lambda: [row["messages"] for row in cluster.ask(f"home show {ANNA}")["stores"]],

@@ -40,6 +40,8 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     left.feed.freeze()
     accepted_at = {id: time.time() for id in anna.gets_mail_by_lmtp(at=lost, count=5)}
     eventually(lambda: " 5 messages" in cluster.screen(f"report lost-site {lost.name}"))
+    eventually(lambda: survivor.ctl(f"report lost-site {lost.name} --local -o csv", code=None)
+               .stdout.count("\nmessage,"), equals=5)
     with mail_keeps_coming(li, at=left):
         for _ in range(10):
             accepted_at[anna.gets_mail_by_lmtp(at=lost)[0]] = time.time()

@@ -86,6 +86,7 @@ def test_the_keys_of_a_node_and_of_a_mail_host_are_shut_out_on_each_port(sites, 
         eventually(lambda: revocations(process, "node bj1"))
     assert all(stolen.is_refused(sh1.port, alpn, seconds=30) for alpn in NODE_PORT)
     cluster.wait_until_whole()
+    eventually(lambda: len(beijing.feed.events("feed.connected")) >= 2)  # with the new certificate
 
     certificate = beijing.feed.settings["tls.certificate"]
     stolen, host = Stolen(lab, certificate), "mail-beijing"

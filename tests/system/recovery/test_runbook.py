@@ -133,6 +133,7 @@ def burn_with_new_mail(beijing, anna):
 
 
 def bring_the_mail_home(sites, operator, ledger):
+    eventually(lambda: sites.cluster.home_of(ANNA), equals="shanghai")
     sites.beijing.dovecot.start()
     sites.beijing.feed.start()
     eventually(lambda: "MQ-COPY-USER" in sites.cluster.screen("status"))
