@@ -28,7 +28,7 @@ preference = beijing shanghai
 # Tests share two busy processors. Fewer heartbeats cost less, and cause fewer elections.
 SETTINGS = {"raft.heartbeat": "150ms", "raft.election_timeout": "1s"}
 OF_A_STALL = {"NO_QUORUM", "QUORUM_LOST", "QUORUM_MARGIN", "NO_LEADER", "UNCONFIRMED", "SITE_DOWN"}
-EXIT_YELLOW, EXIT_RED, EXIT_NO_QUORUM, EXIT_TIMED_OUT = 10, 11, 12, 24
+EXIT_YELLOW, EXIT_RED, EXIT_NO_QUORUM = 10, 11, 12
 
 
 def ini(settings):
@@ -201,18 +201,7 @@ class Cluster:
     def change(self, line, confirm):
         """Applies a change. It tries again, because an election or a new feed can delay it."""
         __tracebackhide__ = True
-        codes = set()
-
-        def attempt():
-            done = self.ctl(f"{line} --confirm {confirm} --reason test", code=None)
-            said = " ".join((done.stdout + done.stderr).split())
-            # `config set` refuses to repeat a write that was done, although its answer got lost.
-            was_done = (EXIT_TIMED_OUT in codes and line.startswith("config set ")
-                        and "{} is {} already".format(*shlex.split(line)[2:]) in said)
-            codes.add(done.returncode)
-            assert done.returncode == 0 or was_done, f"{line} ended with {done.returncode}: {said}"
-            return True
-        eventually(attempt)
+        eventually(lambda: self.ctl(f"{line} --confirm {confirm} --reason test"))
 
     def apply_plan(self, line):
         """Asks for the plan of a change, and applies exactly this plan."""
