@@ -146,13 +146,12 @@ class Client:
                     for line in _ok(imap.list()) if rb"\Noselect" not in line]
 
         while True:
-            listed = None
             try:
                 with self.imap(at) as imap:
                     listed = folders(imap)
                     return [id for folder in listed for id, _ in self._read(imap, folder)]
-            except OSError:  # Dovecot ends the session if the feed deletes the selected folder
-                if listed is None:
+            except OSError as error:  # the feed deletes a folder, perhaps the selected one
+                if not re.search(r"\[NONEXISTENT]|Mailbox was deleted under us", str(error)):
                     raise
                 with self.imap(at) as imap:
                     if folders(imap) == listed:
