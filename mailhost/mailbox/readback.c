@@ -24,10 +24,12 @@ static void want(struct readback_box *b, enum read_pass pass, uint32_t uid)
 }
 
 /* The pause after a batch is its share of the interval. It follows the count of the store, which is
- * far too low until a feed that has just started has visited its users. */
+ * far too low until a feed that has just started has visited its users. A store may also shrink
+ * below the size of the batch. */
 static bool pause_is_over(const struct readback *r)
 {
-    uint64_t share_ms = r->world->config->scrub_interval_ms / 2 * r->scrubbed_n / (r->messages + 1);
+    uint64_t messages = r->messages > r->scrubbed_n ? r->messages : r->scrubbed_n;
+    uint64_t share_ms = r->world->config->scrub_interval_ms / 2 * r->scrubbed_n / (messages + 1);
     return now_ms(r) >= r->scrub_at_ms + share_ms;
 }
 
