@@ -151,7 +151,7 @@ class Client:
                     listed = folders(imap)
                     return [id for folder in listed for id, _ in self._read(imap, folder)]
             except OSError as error:  # the feed deletes a folder, perhaps the selected one
-                if not re.search(r"\[NONEXISTENT]|Mailbox was deleted under us", str(error)):
+                if not re.search(r"\[NONEXISTENT]|Mailbox (doesn't exist|was deleted)", str(error)):
                     raise
                 with self.imap(at) as imap:
                     if folders(imap) == listed:
