@@ -27,6 +27,8 @@ TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs system
       mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8)
 PACKAGE=(build-essential debhelper po-debconf)
 DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd postfix jq openssl procps)
+SERVERS=(dovecot-sieve dovecot-pop3d dovecot-managesieved dovecot-submissiond dovecot-sqlite
+         dovecot-ldap slapd haproxy) # of the system tests
 
 POLICY=/usr/sbin/policy-rc.d
 SAVED=/usr/sbin/policy-rc.d.before-mailquorum
@@ -275,18 +277,21 @@ switch_off() {
 # --------------------------------------------------------------------------------------------------
 
 install_packages() {
-    local before_dovecot=1 before_postfix=1
-    is_installed dovecot-core || before_dovecot=
-    is_installed postfix || before_postfix=
+    local absent server
+    absent=$(missing_of dovecot-core postfix slapd haproxy)
     say "installing: $*"
-    if [[ -z $before_postfix && " $* " == *' postfix '* ]]; then
+    if [[ $absent == *postfix* && " $* " == *' postfix '* ]]; then
         debconf-set-selections <<<'postfix postfix/main_mailer_type select No configuration'
     fi
-    run "installing $*" apt-get "${APT[@]}" install "$@"
-    if [[ -z $before_dovecot ]] && is_installed dovecot-core; then
-        switch_off dovecot.service dovecot.socket
+    if [[ $absent == *slapd* && " $* " == *' slapd '* ]]; then
+        debconf-set-selections <<<'slapd slapd/no_configuration boolean true'
     fi
-    if [[ -z $before_postfix ]] && is_installed postfix; then switch_off postfix.service; fi
+    run "installing $*" apt-get "${APT[@]}" install "$@"
+    for server in $absent; do
+        if is_installed "$server"; then
+            switch_off "${server%-core}.service" "${server%-core}.socket"
+        fi
+    done
 }
 
 main() {
@@ -296,7 +301,7 @@ main() {
         test) list=("${BUILD[@]}" "${TEST[@]}") ;;
         demo) list=("${BUILD[@]}" "${DEMO[@]}") ;;
         package) list=("${BUILD[@]}" "${PACKAGE[@]}") ;;
-        all) list=("${BUILD[@]}" "${TEST[@]}" "${DEMO[@]}" dovecot-sieve dovecot-pop3d) ;;
+        all) list=("${BUILD[@]}" "${TEST[@]}" "${DEMO[@]}" "${SERVERS[@]}") ;;
         *) die 2 "unknown argument '$what'." \
             "Usage: tools/install-deps.sh [build|test|demo|package|all]" ;;
     esac

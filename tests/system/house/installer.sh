@@ -30,7 +30,7 @@ inside() {
 prelude='
     fail() { echo "does not hold: $*"; exit 1; }
     version() { dpkg-query -W -f "\${Version}" "$1" 2>/dev/null; }
-    running() { cat /proc/[0-9]*/comm | grep -xE "dovecot|master|exim4|anvil"; }
+    running() { cat /proc/[0-9]*/comm | grep -xE "dovecot|master|exim4|anvil|slapd|haproxy"; }
     cp -a /etc/apt /tmp/apt.before
     apt_unchanged() { diff -r /tmp/apt.before /etc/apt && ! ls /var/lib/apt/lists | grep backports; }
 '
@@ -43,8 +43,8 @@ all='
     ! running || fail "a daemon was started"
     [[ $(readlink /usr/sbin/policy-rc.d) == mine ]] || fail "the policy-rc.d of this machine was not put back"
     [[ ! -e /etc/postfix/main.cf ]] || fail "postfix was configured"
-    ! ls /etc/rc[2345].d/ | grep -E "^S..(dovecot|postfix)" || fail "a service would start at boot"
-    ! systemctl is-enabled dovecot.service postfix.service 2>/dev/null | grep -x enabled || fail "enabled at boot"
+    ! ls /etc/rc[2345].d/ | grep -E "^S..(dovecot|postfix|slapd|haproxy)" || fail "a service would start at boot"
+    ! systemctl is-enabled {dovecot,postfix,slapd,haproxy}.service 2>/dev/null | grep -x enabled || fail "enabled at boot"
     apt_unchanged || fail "apt was changed"
     SECONDS=0; su -s /bin/bash nobody -c "tools/install-deps.sh all" || fail "the second run, not root"
     [[ $SECONDS -le 3 ]] || fail "the second run took $SECONDS s"

@@ -9,7 +9,8 @@ import subprocess
 from pathlib import Path
 
 DIR = Path(__file__).resolve().parents[3] / "build/debian13"
-PACKAGES = "dovecot-imapd,dovecot-pop3d,dovecot-lmtpd,dovecot-sieve"
+PACKAGES = ("dovecot-imapd,dovecot-pop3d,dovecot-lmtpd,dovecot-sieve,dovecot-managesieved,"
+            "dovecot-submissiond,dovecot-sqlite,dovecot-ldap")
 PROGRAMS = ("/usr/sbin/dovecot", "/usr/bin/doveadm")
 WRAPPER = """#!/bin/sh
 exec unshare -m sh -c 'mount --bind {usr} /usr && exec {program} "$@"' - "$@"
