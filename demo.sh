@@ -511,7 +511,7 @@ mail_uids "$DOVECOT_IMAP_PORT" u01@beijing.test secret >"$D/client" ||
 row 'messages of beijing that shanghai has' "$SAME, all under the same UIDs"
 
 say "Shanghai becomes the home of Beijing's users. Then Beijing's mail store comes back"
-cluster_ctl --node sh1 home set --store beijing --to shanghai --old-host-is-off 'it burned' \
+cluster_ctl --node sh1 failover beijing --to shanghai --old-host-is-off 'it burned' \
     --confirm beijing --reason demo | head -n 1 | sed 's/^/  /'
 until_says() { # SECONDS JQ COMMAND...: waits for an answer of clusterctl
     local end=$((SECONDS + $1 * ${MQ_PATIENCE:-1})) filter=$2

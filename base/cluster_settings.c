@@ -55,6 +55,12 @@ const struct cluster_setting cluster_setting_rows[] = {
      "status turns yellow when mail waits longer, and red when a home is silent longer. The "
      "copying does not change",
      false},
+    {SETTING_CHOICE("failover", "mode", S, mode, "observe", "observe|manual",
+                    "observe: mail is recorded and copied. manual: the mail hosts also send each "
+                    "login and each delivery to the user's home"),
+     "the mail hosts follow within seconds. With observe, each host serves whoever comes: send "
+     "users and their mail to their homes yourself",
+     false},
     {SETTING_INTEGER("cluster", "feature_level", S, feature_level, "1", 1, 1000,
                      "features that the cluster uses; raise it after an upgrade"),
      "the nodes use what the new release has added. Older releases can't take part any more", true},

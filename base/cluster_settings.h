@@ -28,6 +28,7 @@ struct cluster_settings {
     uint64_t client_bytes_max, client_requests_max, node_bytes_max, node_requests_max;
     uint64_t feature_level;
     uint64_t delay_max_ms;
+    int mode;                        /* enum failover_mode of proto/states.h, less MODE_OBSERVE */
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;     /* STORE=TARGETS, or STORE=off */
 };

@@ -6,6 +6,11 @@
 #define PLANS_LAYOUT                                                 \
     .marks = LEADER | DANGER | COMMAND_ENDLESS, .timeout_ms = 30000, \
     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
+#define MOVES \
+    .marks = LEADER | DANGER, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED, EXIT_DEGRADED}
+#define MOVE_TEXT                                                                                \
+    "The command shows its progress, and gives up after two minutes without any. The move goes " \
+    "on without it."
 #define LEADER  COMMAND_NEEDS_LEADER
 #define DANGER  COMMAND_DANGEROUS
 #define OFFLINE COMMAND_OFFLINE
@@ -74,7 +79,7 @@ const size_t nouns_n = sizeof(nouns) / sizeof(nouns[0]);
 const struct group daily[] = {
     {"look",
      {"status", "user show", "copy status", "lag", "explain", "events", "report lost-site"}},
-    {"move users", {"home show", "home set"}},
+    {"move users", {"switchover", "failover", "failback"}},
     {"get mail back", {"held list", "held release", "undelete", "repair"}},
     {"set up", {"init", "join", "copy check", "copy pair", "member replace", "config set"}},
 };
@@ -512,27 +517,50 @@ const struct command commands[] = {
      .marks = TABLE,
      .examples = {{"home show anna", "where anna's mail is"}},
      .run = run_home_show},
-    {.words = "home set",
-     .summary = "move users to another home",
-     .text =
-         "Use this when a user has the wrong home, or when you take a mail server out of "
-         "service. Two homes must never take mail for one user at once. So first switch off "
-         "the delivery and the logins at the old home, and say how with --old-host-is-off.\n\n"
-         "The plan says what the new home lacks, and how old this count is. These messages stay "
-         "behind at the old home. The plan warns while Dovecot still runs there. "
-         "The command names the next home. It becomes the home when its feed is ready. Until "
-         "then you can name the old home again.\n\n"
-         "With --store instead of users it moves all users of a store, as after a fire.",
-     .args = "[USER...]",
-     .flags = {"to", "store", "old-host-is-off"},
-     .marks = LEADER | DANGER,
-     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
-     .examples = {{"home set anna --to shanghai-store --plan", "what anna would leave behind"},
-                  {"home set anna --to shanghai-store --old-host-is-off burnt --apply 7c1e "
-                   "--reason FIRE",
+    {.words = "switchover",
+     .summary = "move users to the other site while both work, and lose nothing",
+     .text = "Name a site, a mail store, or users. They go to the store that has their copy, or to "
+             "the one behind --to. A few users at a time get temporary failures, until all their "
+             "mail is there. That takes some seconds. Senders and mail programs try again by "
+             "themselves.\n\n"
+             "While failover.mode is observe, nothing keeps users out of their old home. End their "
+             "logins and deliveries there first, and say how with --old-host-is-off.\n\n" MOVE_TEXT
+             " With the present home behind --to, this command ends a move or a repair.",
+     .args = "[SITE_OR_USER...]",
+     .flags = {"to", "user", "old-host-is-off", "no-wait"},
+     MOVES,
+     .examples = {{"switchover beijing --plan", "all users who live there"},
+                  {"switchover beijing --confirm beijing --reason CHG-7", "move them"},
+                  {"switchover --user anna --to shanghai --plan", "one user"}},
+     .run = run_switchover},
+    {.words = "failover",
+     .summary = "serve the users of a lost site from their copies",
+     .text = "Name a site, a mail store, or users. They go to the store that has their copy, or to "
+             "the one behind --to. Two homes must never take mail for one user at once. So first "
+             "make sure that the old mail server stays off, and say how with --old-host-is-off. A "
+             "site or a store is refused while its feed reports a running Dovecot.\n\n"
+             "The plan says what the new home lacks, and how old this count is. These messages "
+             "stay behind until the old store returns.\n\n" MOVE_TEXT,
+     .args = "[SITE_OR_USER...]",
+     .flags = {"to", "user", "old-host-is-off", "no-wait"},
+     MOVES,
+     .examples = {{"failover beijing --plan", "what its users would leave behind"},
+                  {"failover beijing --old-host-is-off burnt --apply 7c1e --reason FIRE",
                    "carry out this plan"},
-                  {"home set --store beijing --to shanghai --plan", "what all users would lose"}},
-     .run = run_home_set},
+                  {"failover anna --to shanghai --plan", "one user"}},
+     .run = run_failover},
+    {.words = "failback",
+     .summary = "bring the users of a site back there, and lose nothing",
+     .text =
+         "This is a switchover of all users who belong to this site, and live elsewhere. A user "
+         "belongs to the site that the user's shard preferred when the user was new. It also "
+         "ends each move away from the site that is still under way.\n\n" MOVE_TEXT,
+     .args = "SITE",
+     .flags = {"old-host-is-off", "no-wait"},
+     MOVES,
+     .examples = {{"failback beijing --plan", "who would go home"},
+                  {"failback beijing --confirm beijing --reason REBUILT", "move them"}},
+     .run = run_failback},
     {.words = "copy check",
      .summary = "what would be lost if one mail store were a copy of the other",
      .text = "Compares the Dovecots of two mail stores, before you switch copying on and after you "

@@ -163,7 +163,7 @@ static void check(const struct recovery *r, struct plan *p)
         }
     }
     require(p, "no_quorum", has_stopped_shard(r->c->view), "a shard has no quorum",
-            "the cluster has a quorum. Use clusterctl member replace and home set");
+            "the cluster has a quorum. Use clusterctl member replace and failover");
     require(p, "all_shards", has_all, "the survivors have each shard",
             "no survivor has some of the shards. Use clusterctl snapshot restore");
     require(p, "first", first, "no node knows of a new cluster",
@@ -343,8 +343,8 @@ static void show_homes(const struct recovery *r, struct screen *s)
         const struct store_sum *x = &r->sums.of[i];
         if (is_first_of_store(&r->sums, i) && !is_here(r, x) &&
             store_sums_of(&r->sums, x->store).homes > 0) {
-            screen_line(s, "clusterctl home set --store %s --to %s --old-host-is-off recover",
-                        x->store, here);
+            screen_line(s, "clusterctl failover %s --to %s --old-host-is-off recover", x->store,
+                        here);
         }
     }
 }

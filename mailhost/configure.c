@@ -1,9 +1,11 @@
 /* The steps of the header, from the bottom of this file upwards. */
 #include "mailhost/configure.h"
 
+#include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <limits.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -13,11 +15,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mailhost/dovecot/dovecot_settings.h"
 #include "mailhost/dovecot/own_file.h"
 #include "mailhost/helper/doveadm_server.h"
 #include "mailhost/helper/kept.h"
+#include "mailhost/helper/map.h"
+#include "mailhost/trial.h"
 
 #define USERS_TRIED_MAX 50u /* a list may begin with accounts that have no mail */
 #define TRIES_MAX       300u
@@ -41,6 +46,7 @@ struct configure {
     struct doveadm_server server;
     char user[USER_NAME_MAX + 1]; /* with whom the file is tried; empty: none */
     unsigned users_tried;
+    struct trial trial;
 };
 
 /* ---- doveadm ---- */
@@ -285,6 +291,97 @@ static enum status make_kept_directory(const char *path, struct error *e)
     return mark_kept_directory(path, e);
 }
 
+/* ---- routing ---- */
+
+/* Dovecot would not start with a listener at a foreign address. */
+static bool is_own_address(const char *address)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {inet_addr(address)}};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool own = fd >= 0 && bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0;
+    close(fd);
+    return own;
+}
+
+static enum status check_hosts(const struct feed_config *c, struct error *e)
+{
+    const struct route_host *own = feed_config_route(c, c->store);
+    if (own == NULL || !is_own_address(own->address)) {
+        return error_set(e, STATUS_INVALID,
+                         "[routing] hosts must name store %s, with an address that this host has",
+                         c->store);
+    }
+    return access(c->route_ca, R_OK) == 0
+               ? OK
+               : error_set(e, STATUS_NOT_FOUND, "[routing] ca: cannot read %s", c->route_ca);
+}
+
+/* Without the map this host would serve all users, also those who live elsewhere. */
+static enum status may_end_routing(const struct feed_config *c, struct error *e)
+{
+    return map_mode(c) != MODE_MANUAL
+               ? OK
+               : error_set(e, STATUS_CONFLICT,
+                           "this host routes users, so nothing has changed. What to do: clusterctl "
+                           "config set failover.mode observe. If the cluster or the feed is gone "
+                           "for good, remove %s/" MAP_ROUTES " just before you repeat the command",
+                           c->map_directory);
+}
+
+static enum status make_map(const struct configure *c, struct error *e)
+{
+    const char *name = c->before.routing.group[0] != '\0' ? c->before.routing.group : "dovecot";
+    const struct group *group = getgrnam(name);
+    return group != NULL ? map_create(c->config, group->gr_gid, e)
+                         : error_set(e, STATUS_NOT_FOUND,
+                                     "Dovecot's default_internal_group %s does not exist", name);
+}
+
+static enum status explain_trial(const struct trial *t, struct error *e)
+{
+    struct words words;
+    struct problem_facts facts = trial_facts(&t->outcome);
+    problem_words(t->outcome.fault, &facts, &words);
+    return error_set(e, STATUS_CONFLICT, "%s. What to do: %s", words.text, words.hint);
+}
+
+/* A reload is only a signal, so the old processes may still answer for a moment. */
+static enum status try_routing(struct configure *c, struct error *e)
+{
+    uint64_t until_ms = clock_monotonic_ms(&clock_system) + TRIES_MAX * TRY_PAUSE_US / 1000;
+    while (!trial_dovecot(&c->trial)) {
+        if (clock_monotonic_ms(&clock_system) >= until_ms) {
+            return explain_trial(&c->trial, e);
+        }
+        usleep(TRY_PAUSE_US);
+    }
+    printf("Dovecot follows the map in %s.\n", c->config->map_directory);
+    return OK;
+}
+
+static enum status finish_routing(struct configure *c, struct error *e)
+{
+    printf("LMTP has no login. Let only mail hosts reach port %u of %s.\n", MAP_LMTP_PORT,
+           feed_config_route(c->config, c->config->store)->address);
+    if (!trial_postfix(&c->trial)) {
+        printf("The file is in place. This host cannot route yet:\n");
+        if (c->user[0] != '\0' && trial_refuses_user(&c->trial, c->user)) {
+            return error_set(e, STATUS_CONFLICT,
+                             "Postfix must deliver by LMTP, but that would bounce the mail of %s. "
+                             "What to do: let auth_username_format of Dovecot's LMTP %s the "
+                             "domain, and repeat the command",
+                             c->user, strchr(c->user, '@') != NULL ? "keep" : "remove");
+        }
+        return explain_trial(&c->trial, e);
+    }
+    printf(
+        "%s\nNext: restart mailfeed. It then tries the other hosts, and clusterctl feed show "
+        "has the result.\n",
+        c->config->postfix ? "Postfix delivers by LMTP. Check your transport_maps yourself."
+                           : "No Postfix was checked. All mail must arrive by LMTP.");
+    return OK;
+}
+
 /* ---- before ---- */
 
 static enum status check_before(const struct configure *c, struct error *e)
@@ -307,7 +404,7 @@ static enum status check_before(const struct configure *c, struct error *e)
                          "nothing else:\nnamespace inbox {\n  inbox = yes\n}",
                          c->dovecot_conf);
     }
-    return OK;
+    return c->config->routes_n > 0 ? check_hosts(c->config, e) : may_end_routing(c->config, e);
 }
 
 static enum status plan_files(struct configure *c, struct error *e)
@@ -318,12 +415,12 @@ static enum status plan_files(struct configure *c, struct error *e)
     text_format(path, sizeof(path), "%s/old-stats", c->plugin_directory);
     if (version == 203 && realpath(path, gateway) != NULL) {
         own_file_guard(gateway, included->path, main->after);
-        return own_file_settings(c->config, version, included->after, e);
+        return own_file_settings(c->config, &c->before, included->after, e);
     }
     if (version == 203) {
         printf("Run mailfeed configure --undo before you install Dovecot 2.4.\n");
     }
-    return own_file_settings(c->config, version, main->after, e);
+    return own_file_settings(c->config, &c->before, main->after, e);
 }
 
 static bool changes(const struct configure *c)
@@ -388,6 +485,13 @@ static enum status check_after(struct configure *c, struct error *e)
                          "of your protocol doveadm into an earlier file",
                          path);
     }
+    const char *unrouted = route_settings_unrouted(&c->after.routing);
+    if (c->config->routes_n > 0 && unrouted != NULL) {
+        return error_set(e, STATUS_CONFLICT,
+                         "Dovecot would ask a passdb of your protocol %s before the map. What to "
+                         "do: move it out of that section, or into a file after %s",
+                         unrouted, path);
+    }
     return OK;
 }
 
@@ -439,9 +543,12 @@ static enum status put_in_force(struct configure *c, struct error *e)
     } else {
         read_lines(c, fopen(c->config->users_file, "re"), take_user, NULL);
     }
-    bool in_force = !changes(c) && c->user[0] != '\0' && doveadm_server_keeps(&c->server);
+    bool routes = c->config->routes_n > 0;
+    bool in_force = !changes(c) && c->user[0] != '\0' && doveadm_server_keeps(&c->server) &&
+                    (!routes || trial_dovecot(&c->trial));
     enum status s = in_force ? OK : reload(c, e);
-    return s == OK ? try_file(c, e) : s;
+    s = s == OK ? try_file(c, e) : s;
+    return s == OK && routes ? try_routing(c, e) : s;
 }
 
 /* ---- the command ---- */
@@ -452,6 +559,7 @@ static enum status install(struct configure *c, enum configure_mode mode, struct
     enum status s = plan_files(c, e);
     s = s == OK && changes(c) ? agree(c, mode, e) : s;
     s = s == OK ? make_kept_directory(c->config->kept_directory, e) : s;
+    s = s == OK && c->config->routes_n > 0 ? make_map(c, e) : s;
     if (s != OK) {
         return s;
     }
@@ -471,14 +579,15 @@ static enum status install(struct configure *c, enum configure_mode mode, struct
             (void)reload(c, NULL); /* the first failure matters more */
         }
     }
-    return s;
+    return s == OK && c->config->routes_n > 0 ? finish_routing(c, e) : s;
 }
 
 /* Our file may be the reason why Dovecot cannot read its settings, so it goes first. */
 static enum status undo(struct configure *c, struct error *e)
 {
     bool existed = changes(c);
-    enum status s = put(c->files[FILE_MAIN].path, "", e);
+    enum status s = may_end_routing(c->config, e);
+    s = s == OK ? put(c->files[FILE_MAIN].path, "", e) : s;
     s = s == OK ? put(c->files[FILE_INCLUDED].path, "", e) : s;
     if (s != OK) {
         return s;
@@ -488,7 +597,15 @@ static enum status undo(struct configure *c, struct error *e)
     if (existed && !read_directories(c)) {
         return error_set(e, STATUS_IO, "Dovecot was not reloaded, as the lines above say");
     }
-    return existed && dovecot_runs(c) ? reload(c, e) : OK;
+    s = existed && dovecot_runs(c) ? reload(c, e) : OK;
+    if (s == OK && map_mode(c->config) != MODE_UNKNOWN) {
+        map_remove(c->config);
+        printf(
+            "The map was removed. If Postfix delivers to port %u, check that Dovecot still "
+            "listens there. Take [routing] hosts out of mailfeed.conf, and restart mailfeed.\n",
+            MAP_LMTP_PORT);
+    }
+    return s;
 }
 
 static void leave(struct doveadm_server *s)
@@ -501,7 +618,7 @@ enum status configure_run(const struct feed_config *config, enum configure_mode 
                           struct error *e)
 {
     static struct configure c;
-    char text[OWN_FILE_SIZE];
+    static char text[OWN_FILE_SIZE];
     c.config = c.server.config = config;
     c.server.fd = c.server.feed = -1;
     c.server.leave = leave;
@@ -520,9 +637,11 @@ enum status configure_run(const struct feed_config *config, enum configure_mode 
                          ", run mailfeed configure --undo first",
                          c.dovecot_conf);
     }
+    c.trial.config = config;
+    c.trial.version = c.before.facts.version;
     enum status s = check_before(&c, e);
     if (s == OK && mode == CONFIGURE_PRINT) {
-        s = own_file_settings(config, c.before.facts.version, text, e);
+        s = own_file_settings(config, &c.before, text, e);
         fputs(s == OK ? text : "", stdout);
         return s;
     }

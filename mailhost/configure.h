@@ -3,9 +3,11 @@
  *
  *   1. It reads Dovecot's settings, and refuses those beside which the file would do harm.
  *   2. It shows the file, and asks.
- *   3. It makes the directory for kept mail, and writes the file.
+ *   3. It makes the directory for kept mail, and with [routing] hosts the map. It writes the file.
  *   4. It reads the settings again. They must have retention, and doveadm must have lost no plugin.
- *   5. If Dovecot runs, it reloads Dovecot. Then doveadm-server must know the kept namespace.
+ *   5. If Dovecot runs, it reloads Dovecot. Then doveadm-server must know the kept namespace,
+ *      and LMTP must follow the map (trial.h).
+ *   6. It says what must change in Postfix for routing. That may need the new port of LMTP.
  *
  * If step 4 or 5 fails, the earlier state comes back. A second run changes and reloads nothing. */
 #ifndef MQ_MAILHOST_CONFIGURE_H
@@ -17,12 +19,12 @@ enum configure_mode {
     CONFIGURE_ASK,   /* without a terminal it only shows the file, and fails */
     CONFIGURE_YES,   /* it does not ask */
     CONFIGURE_PRINT, /* it prints the settings, and changes nothing */
-    CONFIGURE_UNDO   /* it removes the file, and leaves the kept mail */
+    CONFIGURE_UNDO   /* it removes the file and the map, and leaves the kept mail */
 };
 
-/* Tells its steps on stdout. Dovecot's own complaints go to stderr. CANCELED: nobody has agreed.
- * INVALID, CONFLICT, NOT_FOUND, PERMISSION: `e` names what the administrator must change.
- * IO: a file or doveadm has failed. */
+/* With [routing] hosts, config->store must be set. Tells its steps on stdout. Dovecot's own
+ * complaints go to stderr. CANCELED: nobody has agreed. INVALID, CONFLICT, NOT_FOUND, PERMISSION:
+ * `e` names what the administrator must change. IO: a file or doveadm has failed. */
 enum status configure_run(const struct feed_config *config, enum configure_mode mode,
                           struct error *e);
 

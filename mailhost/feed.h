@@ -21,6 +21,7 @@
 #include "mailhost/copy/gate.h"
 #include "mailhost/facts.h"
 #include "mailhost/feed_status.h"
+#include "mailhost/handover.h"
 #include "mailhost/mailbox/former.h"
 #include "mailhost/mailbox/hinted.h"
 #include "mailhost/dovecot/hints.h"
@@ -95,7 +96,9 @@ struct feed {
     struct copier copiers[COPIES];
     struct gate gate;
     struct readback readback;
+    struct routes routes;
     struct takeover takeover;
+    struct handover handover;
     struct feed_counters counters;
     struct problems problems;
     struct feed_status status;

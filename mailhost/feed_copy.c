@@ -98,6 +98,7 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
             copy->copied_ms = 0;
         }
     }
+    handover_visited(&f->handover, u, v);
     if (v->homeless) {
         homes_forgotten(&f->homes, u->name);
     }
@@ -136,6 +137,9 @@ static void visit_quickly(struct feed *f, struct feed_user *u)
 /* Anyone on this host may send hints. After false ones a user's hints pass the budget again. */
 bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
 {
+    if (hint == HINT_MAIL || hint == HINT_MESSAGES) {
+        routes_served(&f->routes, u->name);
+    }
     for (unsigned to = 0; hint == HINT_TOUCH && copies_to(f, to); to++) {
         copier_touch(&f->copiers[to], &u->copy[to]);
     }
@@ -389,10 +393,11 @@ static bool has_user(void *arg, const char *user)
     return roster_find(&((struct feed *)arg)->roster, user) != NULL;
 }
 
-static void on_home_changed(void *arg, const struct home_user *home)
+static void on_home_changed(void *arg, struct home_user *home)
 {
     struct feed *f = arg;
     struct feed_user *u = roster_find(&f->roster, home->name);
+    routes_touch(&f->routes, home);
     (void)gate_clear(&f->gate, home->name); /* these are runs of the old home */
     if (u == NULL || !copies(f)) {
         return;
@@ -419,6 +424,44 @@ static void on_taken(struct takeover *t, const char *user)
         compare_in_full(u);
         feed_enqueue(f, u, 0);
     }
+}
+
+static void look_at_leaver(struct handover *h, struct feed_user *u)
+{
+    u->patient_until_ms = 0;
+    u->quick = true;
+    feed_enqueue(h->arg, u, 0);
+}
+
+static void start_moves(struct feed *f)
+{
+    f->routes.loop = f->loop;
+    f->routes.config = &f->config;
+    f->routes.homes = &f->homes;
+    f->routes.roster = &f->roster;
+    f->routes.sweep = &f->positions.sweep;
+    f->routes.facts = &f->facts.known;
+    f->routes.problems = &f->problems;
+    routes_start(&f->routes);
+    f->takeover = (struct takeover){.loop = f->loop,
+                                    .config = &f->config,
+                                    .uplink = &f->uplink,
+                                    .gate = &f->gate,
+                                    .homes = &f->homes,
+                                    .routes = &f->routes,
+                                    .problems = &f->problems,
+                                    .taken = on_taken,
+                                    .arg = f};
+    f->handover = (struct handover){.loop = f->loop,
+                                    .config = &f->config,
+                                    .uplink = &f->uplink,
+                                    .homes = &f->homes,
+                                    .routes = &f->routes,
+                                    .roster = &f->roster,
+                                    .copiers = f->copiers,
+                                    .problems = &f->problems,
+                                    .look = look_at_leaver,
+                                    .arg = f};
 }
 
 /* ---- the partner ---- */
@@ -491,11 +534,12 @@ static void follow_partner(struct feed *f, const char *text)
     memcpy(f->dialled, f->config.copies, sizeof(f->dialled));
 }
 
-static void on_partner(void *arg, const char *to)
+static void on_settings(void *arg, const Mq__FeedAnswer *a)
 {
     struct feed *f = arg;
-    homes_keep_partner(&f->homes, to, f->status.settings_version);
-    follow_partner(f, to);
+    homes_keep_partner(&f->homes, a->copy_to, f->status.settings_version);
+    homes_keep_mode(&f->homes, a->mode);
+    follow_partner(f, a->copy_to);
 }
 
 /* Any user of this host can take the port first. The feed does all its other work meanwhile. */
@@ -559,19 +603,13 @@ void feed_copy_start(struct feed *f)
     f->gate.refilled = on_refilled;
     f->gate.reported = is_reported;
     f->gate.arg = f->readback.arg = f;
-    f->takeover = (struct takeover){.loop = f->loop,
-                                    .config = &f->config,
-                                    .uplink = &f->uplink,
-                                    .gate = &f->gate,
-                                    .homes = &f->homes,
-                                    .problems = &f->problems,
-                                    .taken = on_taken,
-                                    .arg = f};
+    start_moves(f);
     if (f->once || !f->config.dovecot) {
         return;
     }
     f->status.throttle = &f->copiers[COPY_PARTNER].throttle;
-    f->status.partner = on_partner;
+    f->status.routes = &f->routes;
+    f->status.settings = on_settings;
     f->status.settings_version = f->homes.partner_version;
     follow_partner(f, f->homes.partner);
     open_gate(f);
@@ -610,6 +648,13 @@ void feed_copy_tick(struct feed *f)
     }
     homes_tick(&f->homes);
     takeover_tick(&f->takeover);
+    if (f->state == FEED_RUNS) {
+        handover_tick(&f->handover);
+    }
+    routes_tick(&f->routes);
+    for (unsigned to = 0; to < COPIES; to++) {
+        f->copiers[to].orders_repairs = f->homes.mode == MODE_MANUAL;
+    }
     gate_tick(&f->gate);
     readback_tick(&f->readback);
     if (!f->gate.acceptor.open && uv_now(f->loop) >= f->listen_again_ms) {
@@ -625,6 +670,7 @@ void feed_copy_stop(struct feed *f)
         dsync_close(&f->stamper, dsync_ignore);
     }
     takeover_stop(&f->takeover);
+    routes_stop(&f->routes);
     copier_stop(&f->copiers[COPY_PARTNER]);
     copier_stop(&f->copiers[COPY_THIRD]);
     gate_stop(&f->gate);
@@ -637,6 +683,7 @@ void feed_copy_stop(struct feed *f)
 void feed_copy_deinit(struct feed *f)
 {
     takeover_deinit(&f->takeover);
+    routes_deinit(&f->routes);
     copier_deinit(&f->copiers[COPY_PARTNER]);
     copier_deinit(&f->copiers[COPY_THIRD]);
     gate_deinit(&f->gate);

@@ -92,6 +92,8 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.copy_to = (char *)c->copies[COPY_PARTNER].store;
     m.copy_bytes_per_s = s->throttle != NULL ? throttle_rate(s->throttle, n.now_ms) : 0;
     m.copy_port = c->copy_port;
+    m.mode = s->routes != NULL ? s->routes->mode : MODE_UNKNOWN;
+    m.can_route = s->routes != NULL && routes_ready(s->routes);
     m.inboxes_replaced = n.inboxes_replaced;
     store_facts_encode(s->facts, &facts);
     m.facts = s->facts->version != 0 ? &facts : NULL;
@@ -102,13 +104,13 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
 static void answered(struct call *c)
 {
     struct feed_status *s = c->arg;
-    const Mq__FeedAnswer *a = s->partner != NULL ? c->settings : NULL;
+    const Mq__FeedAnswer *a = s->settings != NULL ? c->settings : NULL;
     if (c->request.outcome == MQ__OUTCOME__OUTCOME_REFUSED && c->status != STATUS_CLOSED) {
         log_warn("event=feed.status_refused status=%s", status_name(c->status));
     }
     if (a != NULL && a->settings_version >= s->settings_version) { /* a node may be behind */
         s->settings_version = a->settings_version;
-        s->partner(s->world->arg, a->copy_to);
+        s->settings(s->world->arg, a);
     }
     if (c->settings != NULL) {
         s->revoked(s->world->arg, c->settings);

@@ -5,6 +5,7 @@
 #define MQ_MAILHOST_FEED_STATUS_H
 
 #include "mailhost/mailbox/visit.h"
+#include "mailhost/routes.h"
 #include "proto/store_facts.h"
 
 #define FEED_VERSION        "0.1.0"
@@ -15,8 +16,9 @@ struct feed_status {
     const struct visit_world *world; /* borrowed, as the next two */
     struct roster *roster;
     const struct store_facts *facts; /* version 0: not known */
-    const struct throttle *throttle; /* of the partner. NULL, as the next one: no copying */
-    void (*partner)(void *arg, const char *to); /* FeedAnswer.copy_to; arg is that of the world */
+    const struct throttle *throttle; /* of the partner. NULL, as the next two: no copying */
+    const struct routes *routes;
+    void (*settings)(void *arg, const Mq__FeedAnswer *a); /* arg is that of the world */
     void (*revoked)(void *arg, const Mq__FeedAnswer *a);
     uint64_t settings_version;
     uv_timer_t timer;

@@ -34,7 +34,8 @@ static const struct program program = {
         "mailfeed does not run.\n\nTo copy mail, run mailfeed configure once as root. It shows a "
         "file for Dovecot's conf.d, asks, writes the file, checks it, reloads Dovecot, and tries "
         "it. With this file Dovecot tells mailfeed about each change, and keeps the copies of "
-        "deleted mail. Your own files stay as they are.\n\nmailfeed erase removes the copy and the "
+        "deleted mail. With [routing] hosts it also sends each login and each delivery to the "
+        "user's home. Your own files stay as they are.\n\nmailfeed erase removes the copy and the "
         "kept mail of one user from this host at once. It shows what it removes, and asks. It "
         "refuses a user who is at home here, unless Dovecot no longer knows the user.\n\nmailfeed "
         "is two processes. The feed "
@@ -59,7 +60,8 @@ static const struct program program = {
     .files = {{CONFIG_FILE, "the configuration"},
               {"/etc/dovecot/conf.d/zz-mailquorum.conf", "the file of mailfeed configure"},
               {"/var/lib/mailfeed/homes", "the cluster, the partner and the home of each user"},
-              {"/var/lib/mailquorum-kept", "the copies of deleted mail"}},
+              {"/var/lib/mailquorum-kept", "the copies of deleted mail"},
+              {"/var/lib/mailquorum-map", "where Dovecot looks up the home of each user"}},
     .see_also = {"clusterctl(1)", "mailfeed.conf(5)", "mailquorumd(8)"},
     .file_name = "mailfeed.conf",
     .file_text =
@@ -132,6 +134,17 @@ static int run(const struct feed_config *config, struct tls_context *tls, bool o
     return code;
 }
 
+/* Learns the store of this host from its certificate. */
+static bool identify(struct feed_config *config, struct error *e)
+{
+    struct tls_context *tls;
+    if (feed_config_identify(config, &tls, e) != OK) {
+        return false;
+    }
+    tls_context_free(tls);
+    return true;
+}
+
 static int configure(int argc, char **argv)
 {
     static struct feed_config config;
@@ -154,7 +167,8 @@ static int configure(int argc, char **argv)
             file = argv[i];
         }
     }
-    bool loaded = feed_config_load(file != NULL ? file : CONFIG_FILE, &config, &e) == OK;
+    bool loaded = feed_config_load(file != NULL ? file : CONFIG_FILE, &config, &e) == OK &&
+                  (config.routes_n == 0 || mode == CONFIGURE_UNDO || identify(&config, &e));
     if (!loaded || configure_run(&config, mode, &e) != OK) {
         fflush(stdout);
         fprintf(stderr, "mailfeed: %s\n", e.text);
@@ -166,7 +180,6 @@ static int configure(int argc, char **argv)
 static int erase(int argc, char **argv)
 {
     static struct feed_config config;
-    struct tls_context *tls = NULL;
     struct error e = {0};
     const char *words[2] = {NULL, CONFIG_FILE};
     unsigned n = 0;
@@ -186,11 +199,7 @@ static int erase(int argc, char **argv)
     if (n == 0) {
         return usage(stderr);
     }
-    bool loaded = feed_config_load(words[1], &config, &e) == OK &&
-                  feed_config_identify(&config, &tls, &e) == OK;
-    if (loaded) {
-        tls_context_free(tls);
-    }
+    bool loaded = feed_config_load(words[1], &config, &e) == OK && identify(&config, &e);
     if (!loaded || erase_run(&config, words[0], asks, &e) != OK) {
         fflush(stdout);
         fprintf(stderr, "mailfeed: %s\n", e.text);

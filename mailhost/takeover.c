@@ -342,7 +342,8 @@ void takeover_tick(struct takeover *t)
         bool synced = homes_synced(t->homes, u->user);
         if (!list_linked(&u->user->move) || (!synced && t->homes->file.failed != OK)) {
             advance(u, t->homes->file.failed);
-        } else if (gate_clear(t->gate, u->user->name) && synced) {
+        } else if (gate_clear(t->gate, u->user->name) && synced &&
+                   routes_in_force(t->routes, u->user)) {
             advance(u, OK);
         }
     }

@@ -1,5 +1,6 @@
-/* Makes this store the home of users, when an administrator wants it (`clusterctl home set`). A
- * handle; one in each feed. homes.h knows who waits, and takeover_plan.h has the steps of one user.
+/* Makes this store the home of users, when an administrator wants it (`clusterctl failover`, or a
+ * switchover whose old home has released the user). A handle; one in each feed. homes.h knows who
+ * waits, and takeover_plan.h has the steps of one user.
  *
  * Most users under way wait for the cluster. Only a few at a time use Dovecot. For these steps a
  * user borrows a lane, which has the processes.
@@ -12,6 +13,7 @@
 #include "mailhost/copy/gate.h"
 #include "mailhost/copy/homes.h"
 #include "mailhost/dovecot/listing.h"
+#include "mailhost/routes.h"
 #include "mailhost/takeover_plan.h"
 
 #define TAKEOVER_MS               2000u
@@ -57,6 +59,7 @@ struct takeover {
     struct uplink *uplink;
     struct gate *gate;
     struct homes *homes;
+    const struct routes *routes;
     struct problems *problems;
     void (*taken)(struct takeover *t, const char *user);
     void *arg;

@@ -1,7 +1,7 @@
 /* The steps by which this store becomes the home of one user. Pure; takeover.h carries them out.
  *
  *   CLOSES    The file of the homes says that no run of the old home is admitted any more, and it
- *             is synced. The runs under way have ended.
+ *             is synced. The runs under way have ended, and the map denies the user (routes.h).
  *   LISTS     doveadm mailbox status: what this store has of the user
  *   ASKS      the record: the highest numbers that the other stores have given out
  *   RAISES    UIDNEXT and HIGHESTMODSEQ of each mailbox go above these numbers. The old home may

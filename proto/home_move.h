@@ -3,8 +3,18 @@
 #ifndef MQ_PROTO_HOME_MOVE_H
 #define MQ_PROTO_HOME_MOVE_H
 
+#include <stdbool.h>
+
 #include "base/buffer.h"
 #include "base/hash.h"
+#include "proto/states.h"
+
+/* Would an order to move a user change nothing? is_aim: the order names the user's next home, or
+ * the home of a user without one. A failover ends a repair, and takes the place of a switchover. */
+static inline bool home_move_is_ordered(bool is_aim, uint32_t stage, bool repairs, bool planned)
+{
+    return is_aim && (planned || (!repairs && stage == MOVE_FORCED));
+}
 
 /* Adds a user to a sum that began as 0. Users come in the order of their names. */
 static inline uint64_t home_move_sum(uint64_t sum, struct bytes user, uint64_t generation)

@@ -71,6 +71,30 @@ enum repair {
     REPAIRS
 };
 
+/* The setting failover.mode. */
+enum failover_mode {
+    MODE_UNKNOWN,
+    MODE_OBSERVE, /* each mail host serves whoever comes */
+    MODE_MANUAL   /* the mail hosts send each user to the home; an operator moves users */
+};
+
+/* Of a user who has a next home. */
+enum move_stage {
+    MOVE_FORCED,  /* a failover: the next home takes the user at once */
+    MOVE_WAITS,   /* a switchover: the home must release the user first */
+    MOVE_RELEASED /* it has: the next home has all mail, and may take the user */
+};
+
+/* What a feed says with HomeConfirm. */
+enum home_word {
+    HOME_CONFIRMS, /* the next home is ready, or a repair is done */
+    HOME_BEGINS,   /* the user has no mail yet, and needs a home for the first message */
+    /* From the present home: */
+    HOME_RELEASES,
+    HOME_RECLAIMS, /* it takes a release back; the user waits for another try */
+    HOME_REPAIRS   /* a copy has stranded mail */
+};
+
 /* The mail that a run of the copier carries. */
 enum mail_way {
     MAIL_TO_COPY,

@@ -31,7 +31,8 @@ enum store_trait {
     STORE_MBOX = 4096,
     STORE_NO_INDEX = 8192,        /* the indexes are in memory only */
     STORE_PLUGIN_MISSING = 16384, /* doveadm lacks a plugin that decides how mail is stored */
-    STORE_VIRTUAL_COPIED = 32768  /* [copy] namespaces names a virtual namespace */
+    STORE_VIRTUAL_COPIED = 32768, /* [copy] namespaces names a virtual namespace */
+    STORE_ROUTING = 65536         /* each protocol asks the map first */
 };
 
 /* What became of the probe message (mailhost/helper/probe_message.h). These numbers travel. */

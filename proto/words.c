@@ -42,6 +42,11 @@ static const char *const problem_ids[] = {
     [PROBLEM_TAKEOVER] = "MQ-HOME-WAITS",
     [PROBLEM_DISK_LOW] = "MQ-COPY-DISK-LOW",
     [PROBLEM_DISK_FULL] = "MQ-COPY-DISK-FULL",
+    [PROBLEM_ROUTING] = "MQ-ROUTE-HOST",
+    [PROBLEM_PROXY] = "MQ-ROUTE-PROXY",
+    [PROBLEM_UNROUTED] = "MQ-ROUTE-USER",
+    [PROBLEM_SPLIT] = "MQ-ROUTE-SPLIT",
+    [PROBLEM_HANDOVER] = "MQ-HOME-STAYS",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -66,6 +71,11 @@ static const char *const problem_ids[] = {
 #define MAKE_ROOM                                                                                 \
     "enlarge this disk, or make room there. Kept mail goes only at the end of [copy] retention. " \
     "If it has grown suddenly, look for an attack before you shorten that"
+#define CONFIGURE "run mailfeed configure on that host"
+#define HANDOVER_AGAIN                                                                        \
+    "see what else clusterctl status finds. The feed tries again, each time later, up to 10 " \
+    "minutes"
+#define STOP_THE_MOVE "undo that change, or stop the move: clusterctl home show %n has the command"
 #define NAME_THOSE \
     "name the instances that matter in [postfix] config_directories, and restart mailfeed"
 
@@ -247,7 +257,7 @@ static const struct problem_row {
      "Dovecot on both hosts names other reasons"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NO_HOME,
      "the mail of this user is not copied, because the record does not know where its home is",
-     "clusterctl home set USER --to STORE"},
+     "clusterctl failover USER --to STORE"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NO_USER,
      "the mail of this user is not copied, because store %n does not know the user",
      "create the user there. Both sites need the same user database, and the user lists of both "
@@ -321,7 +331,7 @@ static const struct problem_row {
     {PROBLEM_HOME, CAUSE_NONE,
      "the record has forgotten the home of %u {user|users}{:|; one is} %n. The feed knows store %n "
      "as the home, and keeps the direction of the copying",
-     "if this is where the user's mail is delivered, confirm it: clusterctl home set %n --to %n "
+     "if this is where the user's mail is delivered, confirm it: clusterctl failover %n --to %n "
      "--plan"},
     {PROBLEM_TAKEOVER, CAUSE_NONE,
      "%u {user waits|users wait} for this store to become the home. The mailboxes of %n could not "
@@ -330,7 +340,64 @@ static const struct problem_row {
     {PROBLEM_TAKEOVER, CAUSE_NO_COPY,
      "%u {user waits|users wait} for this store to become the home. It has no copy of %n",
      "look whether the mail store is mounted. To let this user begin with an empty mailbox, "
-     "deliver a message to the user on that host"},
+     "save a message for the user on that host with doveadm save -u USER"},
+    {PROBLEM_ROUTING, CAUSE_NONE,
+     "Dovecot does not ask the map, so it serves users who live elsewhere from their copy",
+     CONFIGURE},
+    {PROBLEM_ROUTING, CAUSE_UNSET, "this host cannot route, because [routing] hosts lacks store %n",
+     "add it in mailfeed.conf on that host (docs/failover.md). Then run mailfeed configure, and "
+     "restart mailfeed"},
+    {PROBLEM_ROUTING, CAUSE_NO_MAP, "the map in %n cannot be written, so it follows no move",
+     "make room on this volume, or " CONFIGURE},
+    {PROBLEM_ROUTING, CAUSE_POSTFIX,
+     "Postfix delivers mail without the map. Its main.cf needs the line %n = %n",
+     "on that host: postconf -e %n=%n && postfix reload"},
+    {PROBLEM_ROUTING, CAUSE_INSTANCES,
+     "postconf fails, so it is not known whether Postfix delivers by the map", LOOK_AT_POSTCONF},
+    {PROBLEM_ROUTING, CAUSE_NO_LMTP, "Dovecot's LMTP takes no mail at port 24 of %n: %n",
+     "check that dovecot-lmtpd is installed, and that `protocols` has lmtp. Then " CONFIGURE},
+    {PROBLEM_ROUTING, CAUSE_NO_PROXY, "Dovecot's LMTP does not follow the map. It has answered %n",
+     CONFIGURE},
+    {PROBLEM_ROUTING, CAUSE_ANY_CERTIFICATE,
+     "Dovecot accepts a certificate with a wrong name from the host of store %n", CONFIGURE},
+    {PROBLEM_PROXY, CAUSE_NONE, "mail cannot be passed on to the host of store %n: %n",
+     "that host needs port 24 open, and a certificate with its name in [routing] hosts. Dovecot's "
+     "log on this host says what has failed"},
+    {PROBLEM_PROXY, CAUSE_NO_IMAP,
+     "logins cannot be passed on to the host of store %n, which offers no STARTTLS at port 143: %n",
+     "open the ports 143, 110, 587 and 4190 between the mail hosts, also if clients use others"},
+    {PROBLEM_UNROUTED, CAUSE_NONE,
+     "%u {user has|users have} no line in the map, and so no mail in the mode manual{:|; one is} "
+     "%n",
+     "clusterctl home show %n says whether the user has a home. A name may have only letters, "
+     "digits and . - _ @ +"},
+    {PROBLEM_SPLIT, CAUSE_NONE,
+     "this store has taken or changed mail of %n, who lives in store %n and does not see that",
+     "find what goes round the map there, such as dovecot-lda or a master user, and stop it. New "
+     "mail comes home by itself"},
+    {PROBLEM_HANDOVER, CAUSE_NONE,
+     "%u {user waits|users wait} for a switchover. %n is still served here, because the last mail "
+     "did not reach the next home in time",
+     HANDOVER_AGAIN},
+    {PROBLEM_HANDOVER, CAUSE_PARTNER,
+     "%u {user waits|users wait} for a switchover. %n is still served here, because the two stores "
+     "have different mail",
+     "see clusterctl held list, and clusterctl repair %n --plan. The feed tries again by itself"},
+    {PROBLEM_HANDOVER, CAUSE_NO_COPY,
+     "%u {user waits|users wait} for a switchover. The mail of %n is no longer copied to the next "
+     "home",
+     STOP_THE_MOVE},
+    {PROBLEM_HANDOVER, CAUSE_UNSET,
+     "%u {user waits|users wait} for a switchover. In the mode observe nothing would keep %n out "
+     "of the old home",
+     STOP_THE_MOVE},
+    {PROBLEM_HANDOVER, CAUSE_LOCKED,
+     "%u {user waits|users wait} for a switchover. %n is still served here, because a session or a "
+     "delivery does not end",
+     "doveadm who %n on that host shows it. The feed tries again by itself"},
+    {PROBLEM_HANDOVER, CAUSE_SILENT,
+     "%u {user waits|users wait} for a switchover. The next home has not taken %n over in time",
+     HANDOVER_AGAIN},
 };
 
 /* The row without a cause stands for causes that this version does not know. */
@@ -430,10 +497,13 @@ void words_of_problem(const Mq__FeedProblem *t, struct words *out)
     fill(out->hint, sizeof(out->hint), row->hint, p, true);
 }
 
-enum severity problem_severity(uint32_t kind)
+enum severity problem_severity(uint32_t kind, uint32_t mode)
 {
-    return kind == PROBLEM_INBOX_REPLACED || kind == PROBLEM_DISK_FULL ? SEVERITY_RED
-                                                                       : SEVERITY_YELLOW;
+    bool of_routing = kind == PROBLEM_ROUTING || kind == PROBLEM_UNROUTED || kind == PROBLEM_SPLIT;
+    return kind == PROBLEM_INBOX_REPLACED || kind == PROBLEM_DISK_FULL ||
+                   (of_routing && mode == MODE_MANUAL)
+               ? SEVERITY_RED
+               : SEVERITY_YELLOW;
 }
 
 /* ---- states of nodes ---- */
@@ -520,6 +590,11 @@ const char *words_repair(uint32_t repair)
 {
     static const char *const names[] = {"none", "repair", "seed"};
     return repair < REPAIRS ? names[repair] : "unknown";
+}
+
+const char *words_mode(uint32_t mode)
+{
+    return mode == MODE_OBSERVE ? "observe" : mode == MODE_MANUAL ? "manual" : "unknown";
 }
 
 const char *words_durability(bool cross_site)

@@ -56,6 +56,11 @@ enum problem_kind {
     PROBLEM_TAKEOVER,
     PROBLEM_DISK_LOW,
     PROBLEM_DISK_FULL,
+    PROBLEM_ROUTING, /* this host does not follow the map */
+    PROBLEM_PROXY,   /* it cannot pass users on to another one */
+    PROBLEM_UNROUTED,
+    PROBLEM_SPLIT,
+    PROBLEM_HANDOVER,
     PROBLEM_KINDS
 };
 
@@ -85,7 +90,14 @@ enum problem_cause {
     CAUSE_UNSET,       /* a setting is missing */
     CAUSE_PARTNER,     /* it is about the feed of the other store */
     CAUSE_NO_COPY,     /* this store has no mailbox of the user */
-    CAUSE_COPY = 64    /* + enum mail_end: how the copying of a user failed */
+    /* Of routing: */
+    CAUSE_NO_MAP,          /* names: its directory */
+    CAUSE_POSTFIX,         /* names: a setting, and its right value */
+    CAUSE_NO_LMTP,         /* names: the address, the answer */
+    CAUSE_NO_PROXY,        /* names: the answer */
+    CAUSE_NO_IMAP,         /* names: the store, the answer */
+    CAUSE_ANY_CERTIFICATE, /* names: the store */
+    CAUSE_COPY = 64        /* + enum mail_end: how the copying of a user failed */
 };
 
 struct words {
@@ -95,9 +107,9 @@ struct words {
 };
 
 void words_of_problem(const Mq__FeedProblem *t, struct words *out);
-/* Red: users have lost mail at their home, or a copy is full. Any other kind is yellow, also an
- * unknown one. */
-enum severity problem_severity(uint32_t kind);
+/* Red: users have lost mail at their home, a copy is full, or routing fails in the mode `manual`.
+ * Any other kind is yellow, also an unknown one. mode: enum failover_mode. */
+enum severity problem_severity(uint32_t kind, uint32_t mode);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */
 /* "ok", "installing 41%", "refused: its log makes no sense". */
@@ -113,6 +125,7 @@ const char *words_operation(uint32_t kind);
 const char *words_operation_unit(uint32_t kind);
 const char *words_mail_end(uint32_t end);
 const char *words_repair(uint32_t repair);
+const char *words_mode(uint32_t mode);
 const char *words_durability(bool cross_site);
 
 #endif

@@ -2,21 +2,25 @@
  * user's row of this shard, because the reports are applied here.
  *
  *   begin    the first store at the user's site that reports a mailbox is the home, unless its
- *            feed knows another home, which the record has forgotten
+ *            feed knows another home, which the record has forgotten. In the mode `manual` no mail
+ *            arrives without a home, so such a store also asks for users who have no mailbox
  *   lead     the home leads each mailbox that it has, however long it is silent (apply_store.c)
  *   set      an administrator names the next home, of one user or of all users of a store. Nothing
  *            else changes yet
+ *   release  only in a switchover: the feed of the home serves the user no more, and the next home
+ *            has all mail. The home may take this back until the next step
  *   confirm  the feed of the next home is ready: it lets no copy of the old home's mail in any
  *            more. Only now the home changes
- *   repair   an administrator wants home and copy equal again (mailhost/copy/repair.h). This ends
- *            when the feed of the home confirms it, and with any other order
+ *   repair   an administrator or the home wants home and copy equal again (mailhost/copy/repair.h).
+ *            This ends when the feed of the home confirms it. A switchover waits for that, and any
+ *            other order ends it
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
  * Each home has a higher generation than the one before, and the next home confirms with the
  * generation that it will have. To name the present home again takes a plan back, and to name a
- * third store replaces it. Both raise the generation, so a confirmation that comes late is
- * refused. */
+ * third store replaces it. Both raise the generation, and so does a release that is taken back.
+ * So a confirmation that comes late is refused. */
 #include "storage/apply.h"
 
 #include <string.h>
@@ -102,6 +106,8 @@ void apply_home_end(struct apply *a, struct bytes user, uint32_t store)
         struct home h = owner.home;
         h.store = h.store == store ? 0 : h.store;
         h.next = h.next == store ? 0 : h.next;
+        h.stage = h.store != 0 && h.next != 0 ? h.stage : MOVE_FORCED;
+        h.vouched = h.vouched && h.stage != MOVE_FORCED;
         change_home(a, user, &owner, &h);
     }
 }
@@ -123,15 +129,22 @@ static enum status check_order(struct apply *a, const char *to, const char *old_
 }
 
 /* An order to move the user to this store would change nothing. */
-static bool is_ordered(const struct home *h, uint32_t store)
+static bool is_ordered(const struct home *h, uint32_t store, bool planned)
 {
-    return h->repair == REPAIR_NONE && store == (h->next != 0 ? h->next : h->store);
+    return home_move_is_ordered(store == (h->next != 0 ? h->next : h->store), h->stage,
+                                h->repair != REPAIR_NONE, planned);
+}
+
+/* No repair begins while another store may take the user at any moment. */
+static bool may_repair(const struct home *h)
+{
+    return h->next == 0 || h->stage == MOVE_WAITS;
 }
 
 /* 0: the order names none, or an unknown one. */
-static uint32_t repair_store(struct apply *a, const Mq__HomeSet *c)
+static uint32_t repair_store(struct apply *a, const char *text)
 {
-    struct bytes name = apply_text(c->repair_store);
+    struct bytes name = apply_text(text);
     return name.size > 0 && name.size <= STORE_BYTES_MAX ? rows_store_find(a->rows, name) : 0;
 }
 
@@ -139,12 +152,19 @@ static void order(struct apply *a, struct bytes user, struct owner_row *owner, u
                   const Mq__HomeSet *c)
 {
     struct home h = owner->home;
-    h.repair = (uint8_t)c->repair;
-    h.repair_store = repair_store(a, c);
-    h.repair_ms = a->rows->system.time_ms;
-    h.undelete = undelete_decode(c->repair == REPAIR_RESTORE ? c->undelete : NULL);
-    h.generation += h.next != 0 ? 1 : 0;
-    h.next = store == h.store ? 0 : store;
+    bool waits = c->planned && h.store != 0 && store != h.store;
+    if (!waits) {
+        h.repair = (uint8_t)c->repair;
+        h.repair_store = repair_store(a, c->repair_store);
+        h.repair_ms = a->rows->system.time_ms;
+        h.undelete = undelete_decode(c->repair == REPAIR_RESTORE ? c->undelete : NULL);
+    }
+    if (c->repair == REPAIR_NONE) {
+        h.generation += h.next != 0 ? 1 : 0;
+        h.next = store == h.store ? 0 : store;
+        h.stage = waits ? MOVE_WAITS : MOVE_FORCED;
+        h.vouched = waits && c->old_host[0] != '\0';
+    }
     change_home(a, user, owner, &h);
 }
 
@@ -162,17 +182,17 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
         return a->rows->failed;
     }
     const struct home *h = &owner.home;
-    if (c->repair == REPAIR_NONE && is_ordered(h, store)) {
+    if (c->repair == REPAIR_NONE && is_ordered(h, store, c->planned && store != h->store)) {
         return OK; /* said twice */
     }
     if (c->generation != h->generation || c->repair >= REPAIRS ||
-        (c->repair != REPAIR_NONE && (store != h->store || h->next != 0))) {
+        (c->repair != REPAIR_NONE && (store != h->store || !may_repair(h)))) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
     }
-    if (h->store != 0 && store != h->store && c->old_host[0] == '\0') {
+    if (h->store != 0 && store != h->store && !c->planned && c->old_host[0] == '\0') {
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }
-    if (c->repair_store[0] != '\0' && repair_store(a, c) == 0) {
+    if (c->repair_store[0] != '\0' && repair_store(a, c->repair_store) == 0) {
         return apply_refuse(a, REFUSAL_STORE_UNKNOWN);
     }
     order(a, user, &owner, store, c);
@@ -180,6 +200,7 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
 }
 
 struct walk {
+    const Mq__HomeMove *move;
     uint32_t from, to;
     uint8_t name[USER_BYTES_MAX + 1];
     size_t size; /* of the name; 0 before the first user */
@@ -200,8 +221,11 @@ static bool walk_next(struct apply *a, struct walk *w)
         memcpy(w->name, key.data, key.size);
         w->size = key.size;
         w->name[w->size] = 0; /* the lowest key behind this name */
-        if (w->owner.stage == OWNER_LIVES && w->owner.home.store == w->from &&
-            !is_ordered(&w->owner.home, w->to)) {
+        struct bytes site = apply_text(w->move->site);
+        bool belongs = site.size == 0 || (site.size == w->owner.site.size &&
+                                          memcmp(site.data, w->owner.site.data, site.size) == 0);
+        if (w->owner.stage == OWNER_LIVES && w->owner.home.store == w->from && belongs &&
+            !is_ordered(&w->owner.home, w->to, w->move->planned)) {
             return true;
         }
     }
@@ -211,7 +235,8 @@ static bool walk_next(struct apply *a, struct walk *w)
 /* This reads each user of the shard twice, so that a refusal has changed nothing. */
 enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
 {
-    struct walk first = {.from = rows_store_find(a->rows, apply_text(c->store))};
+    Mq__HomeSet each = MQ__HOME_SET__INIT;
+    struct walk first = {.move = c, .from = rows_store_find(a->rows, apply_text(c->store))};
     enum status s = check_order(a, c->to, c->old_host, c->reason, &first.to);
     uint64_t sum = 0;
     uint64_t users = 0;
@@ -227,13 +252,40 @@ enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
     if (sum != c->seen) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
     }
-    if (first.from != first.to && c->old_host[0] == '\0') {
+    if (first.from != first.to && !c->planned && c->old_host[0] == '\0') {
         return apply_refuse(a, REFUSAL_HOME_OLD_HOST);
     }
+    each.planned = c->planned;
+    each.old_host = c->old_host;
     for (struct walk w = first; walk_next(a, &w);) {
-        order(a, (struct bytes){w.name, w.size}, &w.owner, w.to, &(Mq__HomeSet)MQ__HOME_SET__INIT);
+        order(a, (struct bytes){w.name, w.size}, &w.owner, w.to, &each);
     }
     return a->rows->failed;
+}
+
+/* The words of the present home. Each of them may be said twice. */
+static enum status follow_home(struct apply *a, struct bytes user, struct owner_row *owner,
+                               const Mq__HomeConfirm *c)
+{
+    struct home h = owner->home;
+    if (c->word == HOME_REPAIRS) {
+        Mq__HomeSet repair = MQ__HOME_SET__INIT;
+        repair.repair = REPAIR_RESTORE;
+        repair.repair_store = c->repair_store;
+        if (h.repair == REPAIR_NONE && may_repair(&h)) {
+            order(a, user, owner, h.store, &repair);
+        }
+        return OK;
+    }
+    if (c->word > HOME_REPAIRS || h.stage == MOVE_FORCED || c->generation != h.generation + 1 ||
+        (c->word == HOME_RELEASES && h.repair != REPAIR_NONE)) {
+        return apply_refuse(a, REFUSAL_HOME_CHANGED);
+    }
+    h.stage = c->word == HOME_RELEASES ? MOVE_RELEASED : MOVE_WAITS;
+    h.generation = c->known_generation > h.generation ? c->known_generation : h.generation;
+    h.generation += c->word == HOME_RECLAIMS;
+    change_home(a, user, owner, &h);
+    return OK;
 }
 
 enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
@@ -248,6 +300,16 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
     if (!apply_owner_get(a, user, &owner)) {
         return a->rows->failed;
     }
+    if (c->word == HOME_BEGINS) {
+        if (store != 0 && owner.mailboxes == 0 && apply_home_due(a, store, &owner)) {
+            apply_home_begin(a, user, store, 0);
+        }
+        return OK;
+    }
+    if (c->word != HOME_CONFIRMS) {
+        return store != 0 && store == owner.home.store ? follow_home(a, user, &owner, c)
+                                                       : apply_refuse(a, REFUSAL_HOME_CHANGED);
+    }
     if (store != 0 && store == owner.home.store && c->generation == owner.home.generation) {
         if (owner.home.repair != REPAIR_NONE && c->repair_ms == owner.home.repair_ms) {
             owner.home.repair = REPAIR_NONE;
@@ -255,7 +317,8 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
         }
         return OK; /* else it was said twice */
     }
-    if (store == 0 || store != owner.home.next || c->generation != owner.home.generation + 1) {
+    if (store == 0 || store != owner.home.next || owner.home.stage == MOVE_WAITS ||
+        c->generation != owner.home.generation + 1) {
         return apply_refuse(a, REFUSAL_HOME_NOT_NEXT);
     }
     apply_home_begin(a, user, store, c->known_generation);

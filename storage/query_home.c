@@ -27,6 +27,8 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->repair_ms = row->repair_ms;
         h->repair_store = query_store_name(q, row->repair != REPAIR_NONE ? row->repair_store : 0);
         h->arrived = row->arrived;
+        h->stage = row->stage;
+        h->vouched = row->vouched;
         h->changed_ms = row->changed_ms;
         h->undelete = row->undelete.since_ms != 0 ? query_alloc(q, sizeof(*h->undelete)) : NULL;
     }
@@ -144,6 +146,7 @@ static void add_holdings(struct query *q, struct bytes user, const struct owner_
     mq__user_holdings__init(u);
     u->user = query_string(q, user);
     u->home = query_make_home(q, &owner->home);
+    u->site = query_string(q, owner->site);
     query_each_mailbox(q, owner->number, (ProtobufCBinaryData){0, NULL}, add_mailbox, &s);
     u->stores = query_alloc(q, (u->n_stores + 1) * sizeof(*u->stores));
     if (u->stores != NULL) {

@@ -294,11 +294,11 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     w64(&p, r->day.counted);
     w8(&p, (uint8_t)r->site.size);
     wbytes(&p, r->site.data, r->site.size);
-    if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived) {
+    if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived || r->home.stage != 0) {
         w64(&p, r->home.repair_ms);
         w8(&p, r->home.repair);
         w32(&p, r->moves_to);
-        w8(&p, r->home.arrived);
+        w8(&p, (uint8_t)(r->home.arrived | r->home.vouched << 1 | r->home.stage << 2));
     }
     bool names_copy = r->home.repair != 0 && r->home.repair_store != 0;
     if (names_copy || (r->home.repair != 0 && r->home.undelete.since_ms != 0)) {
@@ -337,7 +337,10 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     bool more = e.left > 0;
     out_r->home.repair = more ? r8(&e) : 0;
     out_r->moves_to = more ? r32(&e) : 0;
-    out_r->home.arrived = more && r8(&e) != 0;
+    uint8_t bits = more ? r8(&e) : 0;
+    out_r->home.arrived = (bits & 1) != 0;
+    out_r->home.vouched = (bits & 2) != 0;
+    out_r->home.stage = bits >> 2;
     more = e.left > 0;
     out_r->home.undelete.since_ms = more ? r64(&e) : 0;
     out_r->home.undelete.folder = more ? r64(&e) : 0;

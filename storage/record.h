@@ -177,6 +177,8 @@ struct home {
     uint32_t next;       /* the store that becomes the home when its feed is ready; 0: none */
     uint64_t generation; /* the first home has 1; that of the next home will be one higher */
     uint64_t since_ms;
+    uint8_t stage;            /* enum move_stage of proto/states.h */
+    bool vouched;             /* of a switchover: the operator keeps the user out of the old home */
     uint8_t repair;           /* enum repair of proto/states.h */
     uint64_t repair_ms;       /* when it was ordered */
     uint32_t repair_store;    /* the copy that it is for; 0: the partner of the home */

@@ -73,7 +73,7 @@ static void offer_value(const struct offer *o, const char *what, size_t size,
     }
     if (is(what, size, "SHARD")) {
         kind = COMPLETE_SHARDS;
-    } else if (is(what, size, "SITE")) {
+    } else if (is(what, size, "SITE") || is(what, size, "SITE_OR_USER")) {
         kind = COMPLETE_SITES;
     } else if (!is(what, size, "NODE") && !is(what, size, "TARGET")) {
         return;

@@ -66,7 +66,7 @@ const struct option_row option_rows[] = {
     ROW("to", 0, false, OPTION_TEXT, to, "TARGET",
         "node that should lead the shard, or mail store that should be the home"),
     ROW("old-host-is-off", 0, false, OPTION_TEXT, old_host, "TEXT",
-        "how you switched off the mail server of the old home; it is recorded"),
+        "how you have ended logins and deliveries at the old home; it is recorded"),
     ROW("priority", 0, false, OPTION_TEXT, priority, "CLASS", "priority class of the user"),
     ROW("messages", 0, false, OPTION_YES, messages, NULL, "show the messages too"),
     ROW("since", 0, false, OPTION_TEXT, since, "POINT",
@@ -97,7 +97,7 @@ const struct option_row option_rows[] = {
         "yet"),
     ROW("limit", 0, false, OPTION_NUMBER, limit, "N", "at most this many rows (default all)"),
     ROW("user", 0, false, OPTION_TEXT, user, "USER",
-        "the entry of this user instead of a shared one"),
+        "only this user; for dict, the entry of this user instead of a shared one"),
     ROW("ttl", 0, false, OPTION_DURATION, ttl_ms, "TIME", "the entry expires after this time"),
 };
 const size_t option_rows_n = sizeof(option_rows) / sizeof(option_rows[0]);

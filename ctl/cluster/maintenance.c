@@ -72,7 +72,7 @@ static enum status undrain(struct layout_change *l)
 
 static enum status suspend(struct layout_change *l)
 {
-    l->advice = "This moves no mail. If users are at home there, see clusterctl home set.";
+    l->advice = "This moves no mail. If users are at home there, see clusterctl switchover.";
     return set_site(l, MAINTENANCE_SUSPENDED,
                     order(l, "has no votes for ", SUSPEND_MS, "site resume"));
 }

@@ -28,7 +28,7 @@ static json_t *feed_json(const Mq__FeedView *feed)
     }
     return json_pack(
         "{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, "
-        "s:b, s:o}",
+        "s:b, s:o, s:o, s:b}",
         "host", json_text(f->host), "site", json_text(f->site), "store", json_text(f->store),
         "version", json_text(f->version), "node", json_text(feed->node), "age_seconds",
         json_seconds(true, feed->age_ms), "silent", feed->silent, "stopped", f->stopping, "started",
@@ -38,7 +38,8 @@ static json_t *feed_json(const Mq__FeedView *feed)
         json_seconds(f->sweep_end_ms != 0, f->sweep_took_ms), "sweep_interval_seconds",
         json_seconds(true, f->sweep_interval_ms), "pending_since", json_time(f->pending_since_ms),
         "problems", problems, "more_problems", f->more_problems, "copy_to",
-        json_text_or_null(f->copy_to));
+        json_text_or_null(f->copy_to), "mode", json_text(words_mode(f->mode)), "can_route",
+        f->can_route);
 }
 
 static const char *ago(uint64_t at_ms, uint64_t now_ms, char span[SPAN_TEXT_SIZE])
@@ -140,6 +141,9 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
         const char *third = mail_sums_third(f);
         screen_line(s, "  copies its mail to store %s%s%s", f->copy_to,
                     third != NULL ? ", and also to " : "", third != NULL ? third : "");
+        screen_line(s, "  mode %s. %s", words_mode(f->mode),
+                    f->can_route ? "It has passed the trial of its routing"
+                                 : "It has not passed the trial of its routing (docs/failover.md)");
     }
     for (size_t i = 0; i < f->n_problems; i++) {
         const Mq__FeedProblem *t = f->problems[i];

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "ctl/cli/commands.h"
 #include "ctl/client/page.h"
-#include "ctl/mail/store_age.h"
+#include "ctl/mail/store.h"
 #include "proto/undelete.h"
 #include "proto/words.h"
 
@@ -39,6 +39,8 @@ static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
     snprintf(u->home, sizeof(u->home), "%s", h->store);
     snprintf(u->next, sizeof(u->next), "%s", h->next);
     snprintf(u->repair_store, sizeof(u->repair_store), "%s", h->repair_store);
+    snprintf(u->site, sizeof(u->site), "%s", from->site);
+    u->stage = h->stage;
     u->generation = h->generation;
     u->since_ms = h->since_ms;
     u->repair = h->repair;
@@ -197,12 +199,13 @@ enum status run_home_show(struct ctl *c)
     if (u.repair != 0) {
         screen_line(s, "a %s is under way for this user%s%s", words_repair(u.repair),
                     u.repair_store[0] != '\0' ? ", with the store " : "", u.repair_store);
-        screen_note(s, "to stop it: clusterctl home set %s --to %s --plan",
+        screen_note(s, "to stop it: clusterctl switchover %s --to %s --plan",
                     text_word(u.user, "USER"), text_word(u.home, "STORE"));
     }
     if (u.next[0] != '\0') {
-        screen_line(s, "the next home is %s. It becomes the home when its feed is ready", u.next);
-        screen_note(s, "undo: clusterctl home set %s --to %s --plan", text_word(u.user, "USER"),
+        screen_line(s, "the next home is %s. It becomes the home when %s", u.next,
+                    u.stage == MOVE_WAITS ? "it has all mail" : "its feed is ready");
+        screen_note(s, "undo: clusterctl switchover %s --to %s --plan", text_word(u.user, "USER"),
                     u.home[0] != '\0' ? text_word(u.home, "STORE") : "STORE");
     }
     return OK;

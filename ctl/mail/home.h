@@ -23,8 +23,10 @@ struct subject {
     char home[NAME_SIZE], next[NAME_SIZE]; /* empty: none */
     char repair_store[NAME_SIZE];          /* empty: the partner */
     uint64_t generation, since_ms, repair_ms;
-    uint32_t repair; /* enum repair */
-    bool undeletes;  /* that is what the repair is for */
+    char site[NAME_SIZE]; /* where the user belongs */
+    uint32_t stage;       /* enum move_stage */
+    uint32_t repair;      /* enum repair */
+    bool undeletes;       /* that is what the repair is for */
     uint64_t mailboxes, messages, held, damaged;
     struct holding of[STORES_SHOWN];
     unsigned stores;

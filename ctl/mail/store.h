@@ -3,6 +3,7 @@
 #define MQ_CTL_MAIL_STORE_H
 
 #include "ctl/client/ctl.h"
+#include "proto/record_age.h"
 
 #define STORES_LISTED_MAX 65536u
 
@@ -30,9 +31,33 @@ enum status store_sums_fetch(struct ctl *c, bool names, struct store_sums *out_s
  * earliest of the shards in which the store has mailboxes; 0: unknown. */
 struct store_sum store_sums_of(const struct store_sums *s, const char *store);
 bool store_sums_have(const struct store_sums *s, const char *store);
+/* Fails with NOT_FOUND: there is no `what` of this name. It suggests a store. */
+enum status store_sums_refuse(struct ctl *c, const struct store_sums *s, const char *what,
+                              const char *name);
 void store_sums_free(struct store_sums *s);
 json_t *store_sum_json(const struct store_sum *s, uint64_t now_ms);
 /* "1.20s" or "?". */
 const char *store_behind(const struct store_sum *s, uint64_t now_ms, char text[SPAN_TEXT_SIZE]);
+
+/* How old are the counts of a plan? A command that prints a count from the record also prints the
+ * age of each store behind it (proto/record_age.h). An old count is never shown as 0. */
+struct store_ages {
+    struct store_sums sums;
+    Mq__AdminResult *feeds; /* owned */
+};
+
+/* Call it before the counts are read, so that they are at least as fresh as it says. names: see
+ * store_sums_fetch(). Free with store_ages_free() after any result. */
+enum status store_ages_fetch(struct ctl *c, bool names, struct store_ages *out_a);
+void store_ages_free(struct store_ages *a);
+/* It borrows from a. */
+struct record_age store_age(const struct store_ages *a, const char *store);
+/* Do the feed and the Dovecot of this store answer? */
+static inline bool store_age_answers(const struct store_ages *a, const char *store)
+{
+    return store_age(a, store).state <= RECORD_LATE;
+}
+/* Adds a line with the age of this store, and a row to "ages" in the data, once. */
+void store_age_show(const struct store_ages *a, const char *store, struct screen *s);
 
 #endif

@@ -13,7 +13,7 @@
 #include "ctl/client/page.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
-#include "ctl/mail/store_age.h"
+#include "ctl/mail/store.h"
 #include "proto/mail_sums.h"
 #include "proto/states.h"
 #include "proto/undelete.h"

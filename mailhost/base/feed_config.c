@@ -1,6 +1,7 @@
 /* Reads mailfeed's file and says, in one sentence with the line, what does not fit. */
 #include "mailhost/base/feed_config.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <ini.h>
@@ -12,7 +13,8 @@
 #include "base/address.h"
 #include "mailhost/base/local_address.h"
 
-#define FEED struct feed_config
+#define FEED     struct feed_config
+#define OF_NAMES "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-"
 
 const struct setting feed_config_table[] = {
     SETTING_LIST("feed", "nodes", FEED, nodes, NULL,
@@ -120,6 +122,15 @@ const struct setting feed_config_table[] = {
                   "bandwidth_max in the busy hours; 0: the same"),
     SETTING_INTEGER("copy", "busy_cpu_max", FEED, busy_limits.cpu_percent, "0", 0, 6400,
                     "cpu_max in the busy hours; 0: the same"),
+    SETTING_LIST(
+        "routing", "hosts", FEED, route_hosts, "",
+        "this mail host and those of its copies, each as STORE=NAME@ADDRESS: the name in "
+        "the certificate of its Dovecot, and its IPv4 address. Run mailfeed configure after "
+        "a change; default: this host does not route"),
+    SETTING_STRING("routing", "ca", FEED, route_ca, "/etc/ssl/certs/ca-certificates.crt",
+                   "the CAs with which Dovecot checks the certificates of these hosts (PEM)"),
+    SETTING_STRING("routing", "directory", FEED, map_directory, "/var/lib/mailquorum-map",
+                   "where root keeps the map from which Dovecot learns the home of each user"),
     SETTING_CHOICE("postfix", "enabled", FEED, postfix_enabled, "auto", "auto|yes|no",
                    "follow the mail queue of this host's Postfix; auto: if it has one"),
     SETTING_LIST(
@@ -255,19 +266,69 @@ static enum status check_namespaces(const struct feed_config *c, struct error *e
 }
 
 /* The path goes into Dovecot's configuration, where many other characters have a meaning. */
-static enum status check_kept_directory(const struct feed_config *c, struct error *e)
+static enum status check_path(const char *setting, const char *path, struct error *e)
 {
-    static const char plain[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/._-";
-    const char *path = c->kept_directory;
     size_t n = strlen(path);
-    if (path[0] != '/' || path[n - 1] == '/' || strspn(path, plain) != n) {
+    if (path[0] != '/' || path[n - 1] == '/' || strspn(path, OF_NAMES "/_") != n) {
         return error_set(e, STATUS_INVALID,
-                         "[copy] kept_directory: '%s' must begin with /, must not end with /, and "
-                         "may have only letters, digits and / . _ -",
-                         path);
+                         "%s: '%s' must begin with /, must not end with /, and may have only "
+                         "letters, digits and / . _ -",
+                         setting, path);
     }
     return OK;
+}
+
+const struct route_host *feed_config_route(const struct feed_config *c, const char *store)
+{
+    for (unsigned i = 0; i < c->routes_n; i++) {
+        if (strcmp(c->routes[i].store, store) == 0) {
+            return &c->routes[i];
+        }
+    }
+    return NULL;
+}
+
+/* A key of the map can't have the colons of IPv6. */
+static bool parse_route_host(const char *item, struct route_host *out)
+{
+    size_t store = strspn(item, OF_NAMES);
+    const char *name = item + store + (item[store] == '=');
+    size_t n = strspn(name, OF_NAMES);
+    struct in_addr address;
+    snprintf(out->store, sizeof(out->store), "%.*s", (int)store, item);
+    snprintf(out->name, sizeof(out->name), "%.*s", (int)n, name);
+    return store > 0 && store <= NAME_MAX_BYTES && item[store] == '=' && n > 0 && name[n] == '@' &&
+           inet_pton(AF_INET, name + n + 1, &address) == 1 &&
+           inet_ntop(AF_INET, &address, out->address, sizeof(out->address)) != NULL;
+}
+
+static enum status check_routing(struct feed_config *c, struct error *e)
+{
+    const struct setting_list *items = &c->route_hosts;
+    if (items->n == 1 || items->n > ROUTE_HOSTS_MAX || (items->n > 0 && !c->dovecot)) {
+        return error_set(e, STATUS_INVALID,
+                         "[routing] hosts: name this host, its partner, and perhaps the host of a "
+                         "third store. Each of them needs Dovecot");
+    }
+    for (struct route_host *h = c->routes; c->routes_n < items->n; c->routes_n++, h++) {
+        const char *item = items->items[c->routes_n];
+        if (!parse_route_host(item, h)) {
+            return error_set(
+                e, STATUS_INVALID,
+                "[routing] hosts: '%s' is not STORE=NAME@ADDRESS with an IPv4 address, such as "
+                "beijing=mx1.example.org@192.0.2.5",
+                item);
+        }
+        for (const struct route_host *other = c->routes; other < h; other++) {
+            if (strcmp(h->store, other->store) == 0 || strcmp(h->address, other->address) == 0) {
+                return error_set(e, STATUS_INVALID,
+                                 "[routing] hosts: '%s' needs a store and an address of its own",
+                                 item);
+            }
+        }
+    }
+    enum status s = check_path("[routing] ca", c->route_ca, e);
+    return s == OK ? check_path("[routing] directory", c->map_directory, e) : s;
 }
 
 static enum status check_busy_hours(struct feed_config *c, struct error *e)
@@ -363,7 +424,8 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
     s = s == OK && c->postfix ? check_postfix(c, e) : s;
     s = s == OK ? check_copy(c, e) : s;
     s = s == OK ? check_namespaces(c, e) : s;
-    s = s == OK ? check_kept_directory(c, e) : s;
+    s = s == OK ? check_path("[copy] kept_directory", c->kept_directory, e) : s;
+    s = s == OK ? check_routing(c, e) : s;
     s = s == OK ? check_busy_hours(c, e) : s;
     if (s == OK && c->cluster_id[0] != '\0' && !uuid_parse(c->cluster_id, &c->cluster)) {
         s = error_set(e, STATUS_INVALID, "[feed] cluster_id: not 32 hex digits");

@@ -28,6 +28,16 @@ struct folder_names {
     char store[NAME_MAX_BYTES + 1];
 };
 
+#define ROUTE_HOSTS_MAX    (COPIES + 1u)
+#define ROUTE_ADDRESS_SIZE 16u /* INET_ADDRSTRLEN */
+
+/* An item of [routing] hosts. No part has a character that means something to Dovecot. */
+struct route_host {
+    char store[NAME_MAX_BYTES + 1];
+    char name[SETTING_ITEM_MAX]; /* in the certificate of its Dovecot */
+    char address[ROUTE_ADDRESS_SIZE];
+};
+
 struct feed_config {
     char store[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1],
         host[NAME_MAX_BYTES + 1]; /* as its certificate says */
@@ -62,10 +72,14 @@ struct feed_config {
     struct setting_list copy_namespaces;       /* PREFIX, or PREFIX=USER */
     uint64_t retention_ms, reserve_bytes, scrub_interval_ms;
     char kept_directory[FEED_PATH_MAX]; /* has a Maildir++ USER/mail for each user */
-    struct folder_names names;          /* no setting: the feed learns them from Dovecot */
-    struct uuid cluster;                /* to which the feed is bound; zero: none yet */
-    int helper; /* the socket to the process that runs doveadm, see helper.h */
-    int state;  /* state_directory, open and locked */
+    struct setting_list route_hosts;
+    struct route_host routes[ROUTE_HOSTS_MAX]; /* its parts; none, or at least two */
+    unsigned routes_n;
+    char route_ca[FEED_PATH_MAX], map_directory[FEED_PATH_MAX];
+    struct folder_names names; /* no setting: the feed learns them from Dovecot */
+    struct uuid cluster;       /* to which the feed is bound; zero: none yet */
+    int helper;                /* the socket to the process that runs doveadm, see helper.h */
+    int state;                 /* state_directory, open and locked */
 };
 
 /* Reads and checks everything that can be checked without opening a connection. INVALID, or an
@@ -78,6 +92,8 @@ enum status feed_config_identify(struct feed_config *c, struct tls_context **out
                                  struct error *e);
 /* Do [dovecot] users and exclude_users let this user in? */
 bool feed_config_follows(const struct feed_config *c, const char *user);
+/* NULL: [routing] hosts does not name this store. */
+const struct route_host *feed_config_route(const struct feed_config *c, const char *store);
 /* Does [copy] important_users name this user? */
 bool feed_config_is_important(const struct feed_config *c, const char *user);
 /* The prefix of the public namespace that counts as mail of this user. false: there is none. */

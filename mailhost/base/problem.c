@@ -54,7 +54,8 @@ static unsigned count_of(const struct problems *t, enum problem_kind kind)
  * severe problems get the other places. */
 static unsigned weight(enum problem_kind kind, unsigned others_of_its_kind)
 {
-    return (others_of_its_kind == 0 ? SEVERITY_COUNT : 0) + (unsigned)problem_severity(kind);
+    return (others_of_its_kind == 0 ? SEVERITY_COUNT : 0) +
+           (unsigned)problem_severity(kind, MODE_MANUAL);
 }
 
 /* The list is full. Drops the newest of the least important problems if `kind` weighs more. */

@@ -39,6 +39,36 @@ static void clear_problem(struct copier *c, enum problem_kind kind, const char *
     }
 }
 
+static void on_ordered(struct call *call)
+{
+    struct copier *c = call->arg;
+    struct copy_user *u = container_of(call, struct copier_order, call)->user;
+    u->ordered_ms = call->status == OK ? now_ms(c) : 0;
+    if (call->status == OK && list_linked(&u->checks)) {
+        log_info("event=copy.repair_ordered user=%s with=%s", u->name, target(c)->store);
+        copier_touch(c, u);
+    }
+}
+
+/* If this fails, a later check comes here again. */
+static void order_repair(struct copier *c, struct copy_user *u)
+{
+    Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
+    m.user = (char *)(uintptr_t)u->name;
+    m.store = (char *)c->config->store;
+    m.word = HOME_REPAIRS;
+    if (c->config->copies[COPY_THIRD].store[0] != '\0') {
+        m.repair_store = (char *)target(c)->store;
+    }
+    for (struct copier_order *o = c->orders; o < c->orders + COPIER_CHECKS; o++) {
+        if (!o->call.waits) {
+            *o = (struct copier_order){{.done = on_ordered, .arg = c}, u};
+            (void)user_record_confirm(&o->call, c->uplink, &m);
+            return;
+        }
+    }
+}
+
 /* why: the reason that the gate gave, or "". */
 static void carry_out(struct copier *c, struct copy_user *u, struct schedule_step step,
                       const char *why)
@@ -58,6 +88,9 @@ static void carry_out(struct copier *c, struct copy_user *u, struct schedule_ste
             dsync_start(&c->errand, DSYNC_UNDELETE_HERE, u->name, NULL, NULL) == OK ? u : NULL;
         c->undeleted_ms = u->repair.ordered_ms;
     }
+    if (step.order && c->orders_repairs) {
+        order_repair(c, u);
+    }
     if (step.read) {
         c->read(c, u);
     }
@@ -71,6 +104,11 @@ static void carry_out(struct copier *c, struct copy_user *u, struct schedule_ste
 void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why)
 {
     schedule_mark(&c->schedule, u, why, now_ms(c));
+}
+
+void copier_wake(struct copier *c, struct copy_user *u)
+{
+    schedule_wake(&c->schedule, u, now_ms(c));
 }
 
 void copier_reported(struct copier *c, struct copy_user *u, enum copy_reason why, uint64_t digest)

@@ -55,9 +55,14 @@ struct copier {
     /* Makes of the record's name of a mailbox that of this host's Dovecot, in place. */
     void (*name_here)(struct copier *c, char *name);
     void *arg;
+    bool orders_repairs; /* for stranded mail; the owner may change it at any time */
     struct schedule schedule;
     struct lookup lookup;
     struct copier_check checks[COPIER_CHECKS];
+    struct copier_order {
+        struct call call;
+        struct copy_user *user;
+    } orders[COPIER_CHECKS];
     struct dsync errand;         /* for commands that are no runs */
     struct copy_user *undeleted; /* whose kept mail the errand brings back; NULL: it does not */
     uint64_t undeleted_ms;       /* names that order */
@@ -72,7 +77,8 @@ struct copier {
 
 /* NO_MEMORY: nothing is open. */
 enum status copier_start(struct copier *c);
-/* These four are the events of schedule.h. */
+/* These five are the events of schedule.h. */
+void copier_wake(struct copier *c, struct copy_user *u);
 void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why);
 void copier_reported(struct copier *c, struct copy_user *u, enum copy_reason why, uint64_t digest);
 void copier_resumed(struct copier *c, struct copy_user *u);

@@ -296,7 +296,7 @@ enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char 
         return MAIL_END_NO_HOME;
     }
     if (strcmp(r->home->store, home) != 0 || strcmp(home, copy) == 0 ||
-        strcmp(r->home->next, copy) == 0) { /* it is becoming the home (gate_clear) */
+        (strcmp(r->home->next, copy) == 0 && r->home->stage != MOVE_WAITS)) { /* see gate_clear */
         return MAIL_END_NOT_HOME;
     }
     return MAIL_END_DONE;

@@ -1,7 +1,8 @@
-/* The file has four kinds of lines. A tab separates their fields:
+/* The file has five kinds of lines. A tab separates their fields:
  *
  *   cluster ID [CONFIGURED_ID]     the second one only after `clusterctl recover`
  *   partner VERSION STORE@host:port[+STORE@host:port]
+ *   mode NUMBER
  *   revoked KIND NAME BEFORE_MS
  *   home GENERATION CHANGED_MS open|closed STORE USER
  *
@@ -33,7 +34,13 @@ struct homes_plan homes_plan(const struct known_home *known, const Mq__Home *row
     }
     if (counts) {
         p.home.changed_ms = row->changed_ms;
-        p.home.closed = p.moves_here = strcmp(row->next, here) == 0;
+        bool to_here = strcmp(row->next, here) == 0;
+        bool from_here = !to_here && row->next[0] != '\0' && strcmp(row->store, here) == 0 &&
+                         strcmp(p.home.store, here) == 0;
+        bool waits = row->stage == MOVE_WAITS; /* but a release may be on its way to the record */
+        p.moves_here = to_here && !waits;
+        p.leaves = from_here && row->stage != MOVE_FORCED;
+        p.home.closed = p.moves_here || (from_here && (!waits || (known->closed && !higher)));
     }
     p.disputed = strcmp(p.home.store, row->store) != 0 ||
                  (!counts && (p.home.closed || row->next[0] != '\0'));
@@ -118,6 +125,15 @@ void homes_moved(struct homes *h, struct home_user *u)
     u->not_before_ms = 0;
 }
 
+void homes_each(struct homes *h, void (*each)(void *arg, struct home_user *u), void *arg)
+{
+    for (size_t i = 0; i < HOMES_BUCKETS; i++) {
+        for (struct home_user *u = h->buckets[i]; u != NULL; u = u->next) {
+            each(arg, u);
+        }
+    }
+}
+
 static void dispute(struct homes *h, struct home_user *u, bool disputed)
 {
     if (disputed && !list_linked(&u->dispute)) {
@@ -153,6 +169,11 @@ static void add_partner(struct homes *h)
     state_file_add(&h->file, "partner\t%" PRIu64 "\t%s", h->partner_version, h->partner);
 }
 
+static void add_mode(struct homes *h)
+{
+    state_file_add(&h->file, "mode\t%u", h->mode);
+}
+
 static void add_revoked(struct homes *h, const Mq__Revocation *r)
 {
     state_file_add(&h->file, "revoked\t%s\t%s\t%" PRIu64,
@@ -166,19 +187,21 @@ static uint64_t add_user(struct homes *h, const struct home_user *u)
                           u->home.closed ? "closed" : "open", u->home.store, u->name);
 }
 
+static void add_each(void *arg, struct home_user *u)
+{
+    (void)add_user(arg, u);
+}
+
 static void add_all(struct state_file *f)
 {
     struct homes *h = container_of(f, struct homes, file);
     add_cluster(h);
     add_partner(h);
+    add_mode(h);
     for (size_t i = 0; i < h->revoked.n; i++) {
         add_revoked(h, h->revoked.list[i]);
     }
-    for (size_t i = 0; i < HOMES_BUCKETS; i++) {
-        for (const struct home_user *u = h->buckets[i]; u != NULL; u = u->next) {
-            (void)add_user(h, u);
-        }
-    }
+    homes_each(h, add_each, h);
 }
 
 static bool take_line(struct state_file *f, char *line)
@@ -198,6 +221,11 @@ static bool take_line(struct state_file *f, char *line)
         h->partner_version = strtoull(field[1], NULL, 10);
         snprintf(h->partner, sizeof(h->partner), "%s", field[2]);
         return true;
+    }
+    if (n == 2 && strcmp(field[0], "mode") == 0) {
+        unsigned long mode = strtoul(field[1], NULL, 10);
+        h->mode = (enum failover_mode)mode;
+        return mode <= MODE_MANUAL;
     }
     if (n == 4 && strcmp(field[0], "revoked") == 0) {
         Mq__Revocation r = {.kind = tls_identity_kind_of(field[1]),
@@ -226,17 +254,15 @@ static bool fits(const char *text, size_t size)
 
 /* The old cluster may have moved users here after the survivor heard of it last. Their generations
  * would beat those of the new record for ever. */
-static void give_up_own_homes(struct homes *h)
+static void give_up_own_home(void *arg, struct home_user *u)
 {
-    for (size_t i = 0; i < HOMES_BUCKETS; i++) {
-        for (struct home_user *u = h->buckets[i]; u != NULL; u = u->next) {
-            if (strcmp(u->home.store, h->config->store) == 0) {
-                u->home = (struct known_home){0};
-                (void)add_user(h, u);
-            }
-            u->read_ms = 0;
-        }
+    struct homes *h = arg;
+    if (strcmp(u->home.store, h->config->store) == 0) {
+        u->home = (struct known_home){0};
+        u->line = add_user(h, u);
+        set_member(&h->leaving, &h->leaving_n, &u->leave, false);
     }
+    u->read_ms = 0;
 }
 
 void homes_bind(struct homes *h, const struct uuid *cluster)
@@ -245,7 +271,7 @@ void homes_bind(struct homes *h, const struct uuid *cluster)
     if (!uuid_equal(&h->config->cluster, cluster) && !uuid_zero(cluster)) {
         h->recovered = !uuid_zero(&h->config->cluster);
         if (h->recovered) {
-            give_up_own_homes(h);
+            homes_each(h, give_up_own_home, h);
         }
         h->partner_version = 0; /* the other cluster may have older versions of the settings */
         memset(h->watch.since_ms, 0, sizeof(h->watch.since_ms));
@@ -266,6 +292,20 @@ void homes_keep_partner(struct homes *h, const char *to, uint64_t version)
     }
 }
 
+void homes_keep_mode(struct homes *h, uint32_t mode)
+{
+    if (mode != MODE_UNKNOWN && mode <= MODE_MANUAL && mode != h->mode) {
+        h->mode = mode;
+        add_mode(h);
+    }
+}
+
+void homes_close(struct homes *h, struct home_user *u)
+{
+    u->home.closed = true;
+    u->line = add_user(h, u);
+}
+
 /* A node that somebody has taken over must not revoke the certificates of the future. */
 bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a)
 {
@@ -281,6 +321,25 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a)
 }
 
 /* ---- what the record says ---- */
+
+/* A user who is closed has no mail, and so comes first. */
+static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *row,
+                         const struct homes_plan *p)
+{
+    u->move_generation = row->generation + 1;
+    u->gave_up = p->disputed && p->home.closed && strcmp(row->store, h->config->store) == 0;
+    if (!p->moves_here && !p->leaves) {
+        homes_moved(h, u);
+    }
+    set_member(&h->moving, &h->moving_n, &u->move, p->moves_here);
+    set_member(&h->leaving, &h->leaving_n, &u->leave, p->leaves);
+    if (p->leaves && p->home.closed) {
+        list_remove(&u->leave);
+        list_push_front(&h->leaving, &u->leave);
+    }
+    snprintf(u->leaves_to, sizeof(u->leaves_to), "%s", row->next);
+    u->vouched = row->vouched;
+}
 
 static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, uint64_t read_ms)
 {
@@ -298,11 +357,9 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
         u->line = changes ? line : u->line;
     }
     dispute(h, u, p.disputed);
-    u->move_generation = row->generation + 1;
-    if (p.moves_here) {
-        set_member(&h->moving, &h->moving_n, &u->move, true);
-    } else {
-        homes_moved(h, u);
+    follow_order(h, u, row, &p);
+    if (row->next[0] != '\0' && p.home.changed_ms != before.changed_ms) {
+        h->watch.hurry_until_ms = uv_now(h->loop) + HOMES_MOVES_MS;
     }
     if (changes) {
         h->changed(h->arg, u);
@@ -375,6 +432,7 @@ static bool take_page(struct homes *h, const Mq__QueryResult *r)
             return false;
         }
         take_row(h, u, row, r->applied_ms);
+        h->watch.found[h->watch.shard] = SHARD_OURS;
     }
     return !r->more || (r->loss_after.len > 0 && r->loss_after.len <= sizeof(h->watch.after));
 }
@@ -384,6 +442,10 @@ static void on_page(struct call *c)
     struct homes *h = c->arg;
     const Mq__QueryResult *r = c->rows;
     bool taken = r != NULL && take_page(h, r);
+    if ((taken || c->status == STATUS_NO_SHARD) &&
+        h->watch.found[h->watch.shard] == SHARD_UNASKED) {
+        h->watch.found[h->watch.shard] = SHARD_OF_OTHERS;
+    }
     if (taken && h->watch.after_size == 0) {
         h->watch.first_page_ms = r->applied_ms;
     }
@@ -402,11 +464,14 @@ static void on_page(struct call *c)
 }
 
 /* The directory has no homes. It shows a feed that copies whether there is a quorum, before any
- * user has a shard. */
+ * user has a shard. A host that returns must have its map before Dovecot has named any user. So one
+ * that routes asks each possible shard once. */
 static bool is_watched(const struct homes *h, shard_id shard)
 {
-    return shard == SHARD_DIRECTORY ? h->config->copies[COPY_PARTNER].store[0] != '\0'
-                                    : h->has_shard(h->arg, shard);
+    return shard == SHARD_DIRECTORY
+               ? h->config->copies[COPY_PARTNER].store[0] != '\0'
+               : h->has_shard(h->arg, shard) ||
+                     (h->config->routes_n > 0 && h->watch.found[shard] != SHARD_OF_OTHERS);
 }
 
 static void watch_next(struct homes *h)
@@ -421,7 +486,9 @@ static void watch_next(struct homes *h)
         h->watch.fails = h->watch.failed;
         h->watch.failed = false;
         h->watch.shard = SHARD_DIRECTORY;
-        h->watch.next_ms = uv_now(h->loop) + HOMES_WATCH_MS;
+        h->watch.next_ms =
+            uv_now(h->loop) +
+            (uv_now(h->loop) < h->watch.hurry_until_ms ? HOMES_HURRY_MS : HOMES_WATCH_MS);
         return;
     }
     m.store = h->config->store;
@@ -444,10 +511,12 @@ static void say_problems(struct homes *h)
         problem_clear(h->problems, PROBLEM_HOME, "");
     } else {
         const struct home_user *u = container_of(h->disputed.next, struct home_user, dispute);
+        const char *home = u->gave_up       ? c->copies[COPY_PARTNER].store
+                           : u->home.closed ? c->store
+                                            : u->home.store;
         problem_raise(
             h->problems, PROBLEM_HOME, "", now_ms,
-            &(struct problem_facts){.names = {u->name, u->home.closed ? c->store : u->home.store},
-                                    .numbers = {h->disputed_n}});
+            &(struct problem_facts){.names = {u->name, home}, .numbers = {h->disputed_n}});
     }
     if (h->file.failed == OK &&
         (h->file.directory >= 0 || c->copies[COPY_PARTNER].store[0] == '\0')) {
@@ -477,6 +546,7 @@ enum status homes_open(struct homes *h, struct error *e)
     h->configured = c->cluster;
     list_init(&h->disputed);
     list_init(&h->moving);
+    list_init(&h->leaving);
     h->watch.heard_ms = uv_now(h->loop);
     h->file.directory = c->state_directory[0] != '\0' ? c->state : -1;
     h->file.add_all = add_all;

@@ -1,6 +1,6 @@
-/* What a feed must know without the nodes: its cluster, its partner, the revoked certificates, and
- * the home of each user. A handle; one in each feed. It keeps all this in a synced file
- * (state_file.h).
+/* What a feed must know without the nodes: its cluster, its partner, the mode, the revoked
+ * certificates, and the home of each user. A handle; one in each feed. It keeps all this in a
+ * synced file (state_file.h).
  *
  *   the watch    asks each shard which homes have changed, every HOMES_WATCH_MS
  *   a question   asks for one user, if the gate does not know the user or the sender as its home
@@ -26,15 +26,17 @@
 
 #define HOMES_BUCKETS       32768u
 #define HOMES_WATCH_MS      2000u
-#define HOMES_ALONE_MS      4000u /* without an answer to the watch */
-#define HOMES_QUESTIONS_MAX 8u    /* at the same time */
+#define HOMES_HURRY_MS      150u   /* instead, while users move */
+#define HOMES_MOVES_MS      10000u /* so long after the last news of a move */
+#define HOMES_ALONE_MS      4000u  /* without an answer to the watch */
+#define HOMES_QUESTIONS_MAX 8u     /* at the same time */
 
 /* The part of a user that the file has. */
 struct known_home {
     char store[NAME_MAX_BYTES + 1];
     uint64_t generation; /* 0: the home is not known */
     uint64_t changed_ms; /* Home.changed_ms of the newest row that counted */
-    bool closed;         /* this store is becoming the home, and admits no run */
+    bool closed; /* the user moves to or from this store. It serves no client, and admits no run */
 };
 
 struct home_user {
@@ -44,11 +46,22 @@ struct home_user {
     uint64_t read_ms;    /* replicated time of the newest answer; an older one may come later */
     uint64_t asked_ms;   /* when the last question that was answered began */
     struct list dispute; /* homes->disputed */
-    /* While this store shall become the home (takeover.h). */
-    struct list move;         /* homes->moving */
+    bool gave_up; /* it is closed for a move away from here, which the record has forgotten */
+    /* While this store shall become the home (takeover.h), or give the user up (handover.h). */
+    struct list move;  /* homes->moving */
+    struct list leave; /* homes->leaving */
+    char leaves_to[NAME_MAX_BYTES + 1];
+    bool vouched;             /* Home.vouched */
+    bool paused;              /* the map denies the user, who is not closed yet */
     uint64_t move_generation; /* that HomeConfirm must name */
     uint64_t not_before_ms;
     unsigned failures;
+    struct { /* for mailhost/routes.h */
+        struct list changed, drain;
+        uint64_t version, changed_ms, in_force_ms;
+        bool kept_out;     /* by its last change */
+        uint32_t sessions; /* that were found here and should not be, in all */
+    } route;
     char name[];
 };
 
@@ -66,19 +79,20 @@ struct homes {
     struct problems *problems;
     bool (*has_shard)(void *arg, shard_id shard); /* with users of this store */
     bool (*has_user)(void *arg, const char *user);
-    /* The user has another home than before, or this store is becoming it. */
-    void (*changed)(void *arg, const struct home_user *u);
+    /* The user has another home than before, or its `closed` has changed. */
+    void (*changed)(void *arg, struct home_user *u);
     void *arg;
     /* What the cluster has said about the partner (FeedAnswer). */
     char partner[SETTING_ITEM_MAX];
     uint64_t partner_version;
+    enum failover_mode mode;
     struct uuid configured; /* [feed] cluster_id */
     bool recovered;         /* `clusterctl recover` has replaced that cluster */
     struct revoked revoked;
     struct state_file file;
     struct home_user *buckets[HOMES_BUCKETS];
-    struct list disputed, moving;
-    uint64_t disputed_n, moving_n;
+    struct list disputed, moving, leaving;
+    uint64_t disputed_n, moving_n, leaving_n;
     struct home_question questions[HOMES_QUESTIONS_MAX];
     struct {
         struct call call;
@@ -87,7 +101,8 @@ struct homes {
         size_t after_size;
         uint64_t first_page_ms;        /* replicated time, of this shard in this round */
         uint64_t since_ms[SHARDS_MAX]; /* replicated time: all earlier changes are known */
-        uint64_t next_ms, heard_ms;
+        enum { SHARD_UNASKED, SHARD_OF_OTHERS, SHARD_OURS } found[SHARDS_MAX];
+        uint64_t next_ms, heard_ms, hurry_until_ms;
         bool fails, failed; /* a shard did not answer: in the last round or this one; in this one */
     } watch;
 };
@@ -103,6 +118,8 @@ void homes_deinit(struct homes *h);
  * recover` has put this one in the place of its own. */
 void homes_bind(struct homes *h, const struct uuid *cluster);
 void homes_keep_partner(struct homes *h, const char *to, uint64_t version);
+/* mode: FeedAnswer.mode. One that is not known changes nothing. */
+void homes_keep_mode(struct homes *h, uint32_t mode);
 /* True when h->revoked has grown. */
 bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 
@@ -114,6 +131,10 @@ struct home_user *homes_find(const struct homes *h, const char *user);
 enum mail_end homes_admit(struct homes *h, const char *user, const char *from, uint64_t since_ms);
 /* Asks the record for the user's home, if there is room for a question. */
 void homes_ask(struct homes *h, const char *user);
+/* In no order; also users whose home is not known. */
+void homes_each(struct homes *h, void (*each)(void *arg, struct home_user *u), void *arg);
+/* The user leaves. Only a later generation, or the end of the order, opens it again. */
+void homes_close(struct homes *h, struct home_user *u);
 /* The record has mail of this user, and no home. */
 void homes_forgotten(struct homes *h, const char *user);
 /* The takeover of the user has ended. */
@@ -128,7 +149,8 @@ bool homes_alone(const struct homes *h);
 struct homes_plan {
     struct known_home home;
     bool disputed;
-    bool moves_here; /* an administrator wants this store to become the home */
+    bool moves_here; /* an administrator wants this store to become the home, and it may */
+    bool leaves;     /* this store is the home, and must release the user in a switchover */
 };
 /* row: what the record says. here: this store. Pure. */
 struct homes_plan homes_plan(const struct known_home *known, const Mq__Home *row, const char *here);

@@ -229,7 +229,8 @@ static bool on_mailboxes(struct user_record *r, const Mq__QueryResult *result)
     struct prune *p = r->arg;
     const Mq__Home *home = result->home;
     p->plan.waits |= home == NULL || strcmp(home->store, p->plan.home) != 0 ||
-                     home->next[0] != '\0' || home->repair != REPAIR_NONE;
+                     (home->next[0] != '\0' && home->stage != MOVE_WAITS) ||
+                     home->repair != REPAIR_NONE;
     p->plan.home_ms = home != NULL && home->generation > 1 ? home->since_ms : 0;
     for (size_t i = 0; i < result->n_mailboxes; i++) {
         const Mq__Mailbox *m = result->mailboxes[i];

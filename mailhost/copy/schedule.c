@@ -78,8 +78,7 @@ void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why
     want_run(s, u, why, now_ms + (why == COPY_FLAGS ? SCHEDULE_FLAGS_MS : 0), now_ms);
 }
 
-/* The user's rest or patience ends. */
-static void wake(struct schedule *s, struct copy_user *u, uint64_t now_ms)
+void schedule_wake(struct schedule *s, struct copy_user *u, uint64_t now_ms)
 {
     u->rest_until_ms = 0;
     schedule_mark(s, u, COPY_CHANGED, now_ms);
@@ -392,7 +391,7 @@ struct schedule_step schedule_undeleted(struct schedule *s, struct copy_user *u,
         return (struct schedule_step){.problem = PROBLEM_BEGINS, .cause = MAIL_END_FAILED};
     }
     u->undeleted_ms = ordered_ms;
-    wake(s, u, now_ms);
+    schedule_wake(s, u, now_ms);
     return (struct schedule_step){.look = true};
 }
 
@@ -404,7 +403,7 @@ struct schedule_step schedule_looked(struct schedule *s, struct copy_user *u, ui
     u->looked_ms = clean_ms;
     if (u->verify_ms != 0 && clean_ms >= u->verify_ms) {
         u->verify_ms = 0;
-        wake(s, u, now_ms);
+        schedule_wake(s, u, now_ms);
     }
     if (lost) {
         u->prunes = u->not_kept ? u->prunes : 0;
@@ -575,7 +574,7 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
     }
     if (ordered || unconfirmed) {
         schedule_forget_state(u);
-        wake(s, u, now_ms);
+        schedule_wake(s, u, now_ms);
     }
     bool undeletes = undeletes_here(u);
     struct schedule_step step = {
@@ -598,6 +597,9 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
             (judged && f->diverged) || (strays && u->prunes >= SCHEDULE_PROBLEM_FAILURES);
         step.problem = lacks || diverged ? PROBLEM_BEGINS : strays ? PROBLEM_STAYS : PROBLEM_ENDS;
         step.cause = diverged ? MAIL_END_DIVERGED : MAIL_END_DONE;
+        /* Runs fail while the home has another INBOX, which may be that of another person. */
+        step.order = diverged && u->failures == 0 && u->copied_ms != 0 &&
+                     (u->ordered_ms == 0 || now_ms >= u->ordered_ms + SCHEDULE_ORDER_MS);
     }
     return step;
 }

@@ -45,12 +45,13 @@
 #define SCHEDULE_PATIENCE_MIN_MS  1000u
 #define SCHEDULE_PATIENCE_MAIL_MS 5000u /* at most, after a failure, when new mail has come */
 #define SCHEDULE_PATIENCE_MAX_MS  300000u
-#define SCHEDULE_REPORT_MS        1500u  /* for the record to catch up with a run, at first */
-#define SCHEDULE_SETTLE_MS        30000u /* the same, before we believe that it will not */
-#define SCHEDULE_CHECK_MS         200u   /* from one check in turn to the next */
-#define SCHEDULE_HELD_MS          3000u  /* between the checks of a user with held deletions */
-#define SCHEDULE_YIELD_MS         1000u  /* that the third store may keep the partner waiting */
-#define SCHEDULE_LONG_MIN         3u     /* lanes for long runs, if a quarter of all is less */
+#define SCHEDULE_REPORT_MS        1500u   /* for the record to catch up with a run, at first */
+#define SCHEDULE_SETTLE_MS        30000u  /* the same, before we believe that it will not */
+#define SCHEDULE_CHECK_MS         200u    /* from one check in turn to the next */
+#define SCHEDULE_HELD_MS          3000u   /* between the checks of a user with held deletions */
+#define SCHEDULE_ORDER_MS         600000u /* between two repairs that the feed orders itself */
+#define SCHEDULE_YIELD_MS         1000u   /* that the third store may keep the partner waiting */
+#define SCHEDULE_LONG_MIN         3u      /* lanes for long runs, if a quarter of all is less */
 #define SCHEDULE_REPEATS_MAX      4u /* in a row: the copy may be unable to take a folder's name */
 #define SCHEDULE_READ_FAILURES    2u /* in a row: a message may be unreadable */
 #define SCHEDULE_PROBLEM_FAILURES 3u /* of one user in a row: one may be a server that restarts */
@@ -118,6 +119,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     uint64_t repair_ms;       /* after many of them, runs are normal ones until then */
     uint64_t undeleted_ms;    /* ordered_ms of the last undelete whose part in this store is done */
     uint64_t undelete_ms;     /* after a failure of that part: when it is tried again */
+    uint64_t ordered_ms;      /* when this feed last ordered one; 0: never */
     uint64_t verify_ms; /* its last step waits for a visit from this time on; 0: it does not */
 };
 
@@ -152,6 +154,7 @@ struct schedule_step { /* what the caller has to do */
     bool undelete;     /* bring back what this store has kept, and call schedule_undeleted() */
     bool read;         /* a message may be unreadable, or a refill waits for the scrub */
     bool confirm;      /* tell the record that the repair is done */
+    bool order;        /* a repair would bring stranded mail home */
     enum schedule_problem problem;
     enum mail_end cause; /* of a problem that begins. DONE: the record says what no run did */
 };
@@ -161,6 +164,8 @@ void schedule_init(struct schedule *s);
 /* ---- events ---- */
 
 void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms);
+/* The user's rest or patience ends, and a run follows. */
+void schedule_wake(struct schedule *s, struct copy_user *u, uint64_t now_ms);
 /* The feed has reported changes. They need no run if one sees the user as this digest says
  * (dsync_state.h); 0: there is none. */
 void schedule_reported(struct schedule *s, struct copy_user *u, enum copy_reason why,

@@ -100,6 +100,12 @@ enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_co
     return start(c, loop, f, &(struct doveadm_question){.ask = ask}, user, file);
 }
 
+enum status doveadm_start_map(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                              enum doveadm_ask ask, enum failover_mode mode, int file)
+{
+    return start(c, loop, f, &(struct doveadm_question){.ask = ask, .mode = mode}, NULL, file);
+}
+
 bool doveadm_continue_public(struct child *c, uv_loop_t *loop, const struct feed_config *f,
                              const char *user)
 {

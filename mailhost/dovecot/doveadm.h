@@ -4,6 +4,7 @@
 #define MQ_MAILHOST_DOVECOT_DOVEADM_H
 
 #include "mailhost/process/child.h"
+#include "proto/states.h"
 
 /* EX_NOHOST of sysexits.h: some mailbox does not exist, and nothing worse. */
 #define DOVEADM_EX_NOTFOUND 68
@@ -15,6 +16,9 @@ enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_co
 /* Lists the messages of one mailbox (DOVEADM_MESSAGES). NULL: DOVEADM_REJOINING. NO_MEMORY. */
 enum status doveadm_start_messages(struct child *c, uv_loop_t *loop, const struct feed_config *f,
                                    const char *user, const struct uuid *mailbox);
+/* DOVEADM_MAP_HOMES, DOVEADM_MAP_MOVES or DOVEADM_DRAIN, with its file. NO_MEMORY. */
+enum status doveadm_start_map(struct child *c, uv_loop_t *loop, const struct feed_config *f,
+                              enum doveadm_ask ask, enum failover_mode mode, int file);
 /* Appends what a session must be told because of this line of `doveadm config`, if anything: KEY=0
  * with a NUL. NO_MEMORY, TOO_BIG. */
 enum status doveadm_setting(const char *line, struct buffer *settings);

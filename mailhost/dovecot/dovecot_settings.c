@@ -263,6 +263,11 @@ void dovecot_settings_take(struct dovecot_settings *s, const char *line)
     unsigned major, minor, depth = c->depth;
     bool in_space = config_sections_in(c, "namespace");
     bool setting = config_sections_take(c, line) != NULL;
+    if (c->depth < depth) {
+        route_settings_close(&s->routing);
+    } else if (setting || c->depth > depth) {
+        route_settings_take(&s->routing, c->line, c->depth > depth);
+    }
     if (s->facts.version == 0 && sscanf(line, "# %u.%u.", &major, &minor) == 2) {
         s->facts.version = 100 * major + minor;
     } else if (c->depth < depth && in_space) {
@@ -287,6 +292,7 @@ void dovecot_settings_end(struct dovecot_settings *s)
     s->facts.traits |= s->maildir || s->facts.separator == '.' ? STORE_DOTLESS : 0;
     s->facts.traits |= s->mbox && !s->inbox_format ? STORE_MBOX : 0;
     s->facts.traits |= doveadm_lacks_a_plugin(s) ? STORE_PLUGIN_MISSING : 0;
+    s->facts.traits |= route_settings_unrouted(&s->routing) == NULL ? STORE_ROUTING : 0;
     if (s->has_kept && s->server_keeps && doveadm_has(s, "lazy_expunge")) {
         s->facts.traits |= STORE_RETENTION;
     }

@@ -7,7 +7,7 @@
 #define MQ_MAILHOST_DOVECOT_DOVECOT_SETTINGS_H
 
 #include "base/settings.h"
-#include "mailhost/dovecot/config_sections.h"
+#include "mailhost/dovecot/route_settings.h"
 #include "proto/store_facts.h"
 
 #define PLUGIN_NAME_SIZE 64u
@@ -22,6 +22,7 @@ struct dovecot_settings {
     bool has_inbox, has_kept; /* these namespaces exist */
     bool server_keeps;        /* doveadm-server has the options of our own file */
     bool replicator;
+    struct route_settings routing;
     /* The names of mail_plugins, with blanks between them. */
     char plugins[CONFIG_LINE_MAX + 1], doveadm_plugins[CONFIG_LINE_MAX + 1];
     bool doveadm_apart; /* Dovecot 2.3: the second list replaces the first one for doveadm */

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
-#include "base/must.h"
 #include "base/sentence.h"
 #include "mailhost/helper/doveadm_command.h"
+#include "mailhost/helper/map.h"
 
 #define HEAD                                                                     \
     "# mailfeed configure wrote this file for Dovecot %s. Do not edit it.\n"     \
@@ -143,14 +143,153 @@ static void add_retention_2_4(struct sentence *s, const char *directory)
                  directory);
 }
 
-enum status own_file_settings(const struct feed_config *c, uint32_t version,
+/* ---- routing ---- */
+
+struct routing {
+    struct sentence *s;
+    const struct feed_config *config;
+    uint32_t version;
+    const char *protocol; /* at hand */
+};
+
+/* Dovecot knows only * and ? in a pattern. */
+static bool has_plain_patterns(const struct setting_list *patterns)
+{
+    for (unsigned i = 0; i < patterns->n; i++) {
+        if (strpbrk(patterns->items[i], "[]\\\"'#$%!,<{}") != NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A user whom the feed does not follow has no home, and is served as without routing. */
+static void add_filter(const struct routing *r)
+{
+    const struct feed_config *c = r->config;
+    if (c->users.n + c->exclude_users.n == 0) {
+        return;
+    }
+    sentence_add(r->s, "    username_filter =%s", c->users.n > 0 ? " " MAP_TRIAL "*" : "");
+    for (unsigned i = 0; i < c->users.n; i++) {
+        sentence_add(r->s, " %s", c->users.items[i]);
+    }
+    for (unsigned i = 0; i < c->exclude_users.n; i++) {
+        sentence_add(r->s, " !%s", c->exclude_users.items[i]);
+    }
+    sentence_add(r->s, "\n");
+}
+
+static void add_start(const struct routing *r)
+{
+    static const char *const fields[][2] = {{"noauthenticate", "yes"},   {"proxy", "yes"},
+                                            {"host", "no-home.invalid"}, {"hostip", MAP_NOWHERE},
+                                            {"starttls", "yes"},         {"proxy_timeout", "1"},
+                                            {MAP_FIELD, MAP_UNKNOWN}};
+    bool old = r->version == 203;
+    sentence_add(r->s,
+                 old ? "  passdb {\n    name = " ROUTE_OWN_NAME "-%s\n"
+                     : "  passdb " ROUTE_OWN_NAME "-%s {\n",
+                 r->protocol);
+    add_filter(r);
+    sentence_add(r->s, "    driver = static\n%s", old ? "    args =" : "    fields {\n");
+    for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++) {
+        sentence_add(r->s, old ? " %s=%s" : "      %s = %s\n", fields[i][0], fields[i][1]);
+    }
+    sentence_add(r->s, "%s  }\n", old ? "\n" : "    }\n");
+}
+
+static void add_lookup(const struct routing *r, const char *name, const char *file, const char *key)
+{
+    if (r->version == 203) {
+        sentence_add(r->s,
+                     "  passdb {\n    driver = passwd-file\n"
+                     "    args = username_format=%s %s/%s\n  }\n",
+                     key, r->config->map_directory, file);
+    } else {
+        sentence_add(r->s,
+                     "  passdb " ROUTE_OWN_NAME
+                     "-%s-%s {\n    driver = passwd-file\n"
+                     "    auth_username_format = %s\n    passwd_file_path = %s/%s\n  }\n",
+                     r->protocol, name, key, r->config->map_directory, file);
+    }
+}
+
+/* The last lookup changes nothing. Without it, Dovecot's auth cache would keep our fields with the
+ * entry of a later passdb, and so an old home. */
+static void add_protocol(const struct routing *r, const struct route_settings *now)
+{
+    bool old = r->version == 203, lmtp = strcmp(r->protocol, "lmtp") == 0;
+    const char *store = old ? "%{passdb:" MAP_FIELD "}" : "%{passdb:" MAP_FIELD " | default}";
+    char key[100];
+    sentence_add(r->s, "protocol %s {\n  ssl_client_require_valid_cert = yes\n", r->protocol);
+    sentence_add(
+        r->s,
+        old && !lmtp ? "  ssl_ca = <%s\n  ssl_require_crl = no\n" : "  ssl_client_ca_file = %s\n",
+        r->config->route_ca);
+    sentence_add(r->s, "%s%s", lmtp ? "  lmtp_proxy = yes\n" : "",
+                 lmtp && route_settings_needs_limit(now, r->version)
+                     ? "  lmtp_user_concurrency_limit = " ROUTE_DELIVERIES_MAX "\n"
+                     : "");
+    add_start(r);
+    add_lookup(r, MAP_HOMES, MAP_HOMES, "%{user}");
+    add_lookup(r, MAP_MOVES, MAP_MOVES, "%{user}");
+    if (lmtp) {
+        snprintf(key, sizeof(key), "loop/%s/%%{%s}", store, old ? "real_rip" : "real_remote_ip");
+        add_lookup(r, "loop", MAP_ROUTES, key);
+    }
+    snprintf(key, sizeof(key), "%s/%s", lmtp && !now->static_userdb ? "lmtp" : "login", store);
+    add_lookup(r, MAP_ROUTES, MAP_ROUTES, key);
+    add_lookup(r, "end", MAP_ROUTES, "end");
+    sentence_add(r->s, "}\n");
+}
+
+static void add_routing(struct routing *r, const struct route_settings *now)
+{
+    const struct feed_config *c = r->config;
+    const struct route_host *own = feed_config_route(c, c->store);
+    bool old = r->version == 203;
+    sentence_add(r->s, "\n# Each login and each delivery goes to the user's home.\n");
+    for (const struct route_host *h = c->routes; h < c->routes + c->routes_n; h++) {
+        if (h != own) {
+            sentence_add(r->s,
+                         old ? "login_trusted_networks = $login_trusted_networks %s\n"
+                             : "login_trusted_networks {\n  %s = yes\n}\n",
+                         h->address);
+        }
+    }
+    if (!route_settings_listens(now, own->address)) {
+        sentence_add(r->s,
+                     "service lmtp {\n  inet_listener " ROUTE_OWN_NAME
+                     " {\n    %s = %s\n    port = %u\n  }\n}\n",
+                     old ? "address" : "listen", own->address, MAP_LMTP_PORT);
+    }
+    for (unsigned i = 0; i < ROUTE_PROTOCOLS; i++) {
+        r->protocol = route_protocols[i];
+        add_protocol(r, now);
+    }
+}
+
+/* ---- the file ---- */
+
+enum status own_file_settings(const struct feed_config *c, const struct dovecot_settings *now,
                               char out[OWN_FILE_SIZE], struct error *e)
 {
+    uint32_t version = now->facts.version;
     struct sentence s;
     if (version == 203 && is_unix(c->hints)) {
         return error_set(e, STATUS_INVALID,
                          "Dovecot 2.3 cannot send hints to a unix socket. What to do: remove "
                          "[dovecot] hints from mailfeed.conf, and restart mailfeed");
+    }
+    if (c->routes_n > 0 && route_settings_check(&now->routing, version, e) != OK) {
+        return e->status;
+    }
+    if (c->routes_n > 0 &&
+        !(has_plain_patterns(&c->users) && has_plain_patterns(&c->exclude_users))) {
+        return error_set(e, STATUS_INVALID,
+                         "Dovecot must know which users are routed. What to do: use no other "
+                         "special characters than * and ? in [dovecot] users and exclude_users");
     }
     sentence_init(&s, out, OWN_FILE_SIZE);
     sentence_add(&s, HEAD, version == 203 ? "2.3" : "2.4");
@@ -159,8 +298,13 @@ enum status own_file_settings(const struct feed_config *c, uint32_t version,
         add_metrics(&s);
     }
     (version == 203 ? add_retention_2_3 : add_retention_2_4)(&s, c->kept_directory);
-    must(!s.cut);
-    return OK;
+    if (c->routes_n > 0) {
+        add_routing(&(struct routing){.s = &s, .config = c, .version = version}, &now->routing);
+    }
+    return !s.cut ? OK
+                  : error_set(e, STATUS_INVALID,
+                              "the file for Dovecot would be too long. What to do: use fewer "
+                              "patterns in [dovecot] users and exclude_users");
 }
 
 void own_file_guard(const char *gateway, const char *included, char out[OWN_FILE_SIZE])

@@ -7,7 +7,8 @@
 /* mailhost/dovecot/dovecot_settings.c and the sweep read these settings. */
 static const char whole[] =
     " alias_for autoexpunge autoexpunge_max_mails doveadm_port driver inbox list mail_driver "
-    "mail_plugins mailbox_list_layout pop3_uidl_format port prefix quota_rule quota_storage_size "
+    "mail_plugins mailbox_list_layout name pop3_uidl_format port prefix quota_rule "
+    "quota_storage_size "
     "separator storage_size type ";
 static const char reduced[] =
     " acl crypt_user_key_require_encrypted executable lazy_expunge location mail_attribute_dict "

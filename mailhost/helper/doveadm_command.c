@@ -97,6 +97,9 @@ static const struct {
     [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-u", THE_USER, "INBOX"}},
     [DOVEADM_KEPT] = {true, false, {NULL}}, /* only checked here */
     [DOVEADM_PROBE] = {true, false, {NULL}},
+    [DOVEADM_MAP_HOMES] = {false, true, {NULL}},
+    [DOVEADM_MAP_MOVES] = {false, true, {NULL}},
+    [DOVEADM_DRAIN] = {false, true, {NULL}},
 };
 #define QUESTIONS_N (sizeof(questions) / sizeof(*questions))
 
@@ -105,6 +108,8 @@ static bool question_valid(const struct feed_config *f, const struct doveadm_que
     return q->ask < QUESTIONS_N && file == questions[q->ask].file &&
            memchr(q->user, '\0', sizeof(q->user)) != NULL &&
            memchr(q->names.prefix, '\0', sizeof(q->names.prefix)) != NULL &&
+           memchr(q->names.store, '\0', sizeof(q->names.store)) != NULL &&
+           (q->ask < DOVEADM_MAP_HOMES || f->routes_n > 0) &&
            (questions[q->ask].user ? doveadm_user_allowed(f, q->user) : q->user[0] == '\0');
 }
 
@@ -168,7 +173,9 @@ const char **doveadm_command(const struct feed_config *f, const struct doveadm_q
     const char *settings = NULL;
     size_t n = 0, size = 0, settings_n = 0;
     bool session = q->ask == DOVEADM_SESSION;
-    if (!question_valid(f, q, file >= 0) || (!session && file >= 0 && !users_allowed(f, file)) ||
+    bool has_users =
+        file >= 0 && !session && q->ask != DOVEADM_MAP_HOMES && q->ask != DOVEADM_MAP_MOVES;
+    if (!question_valid(f, q, file >= 0) || (has_users && !users_allowed(f, file)) ||
         (session && !map_settings(file, &settings, &size, &settings_n))) {
         return NULL;
     }

@@ -42,15 +42,20 @@ enum doveadm_ask {
     DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
     DOVEADM_KEPT,       /* no command line: a line if doveadm-server keeps mail of `user` */
     DOVEADM_PROBE,      /* no command line: an enum store_probe, and a reason (probe_message.h) */
-    DOVEADM_SPACE,      /* no command line: free and all bytes of the disk with the path `user` */
-    DOVEADM_DSYNC       /* no command line, but a worker (dsync_worker.h) */
+    /* No command lines. The file has pairs of store and user (map.h): */
+    DOVEADM_MAP_HOMES,
+    DOVEADM_MAP_MOVES, /* it also writes MAP_ROUTES */
+    DOVEADM_DRAIN,     /* no command line: ends the sessions of the users in a file (drain.h) */
+    DOVEADM_SPACE,     /* no command line: free and all bytes of the disk with the path `user` */
+    DOVEADM_DSYNC      /* no command line, but a worker (dsync_worker.h) */
 };
 
 struct doveadm_question {
     uint32_t ask;
     char user[USER_NAME_MAX + 1];
     struct uuid mailbox;
-    struct folder_names names; /* DOVEADM_PROBE */
+    struct folder_names names; /* DOVEADM_PROBE, DOVEADM_MAP_MOVES */
+    uint32_t mode;             /* DOVEADM_MAP_MOVES: enum failover_mode */
 };
 _Static_assert(sizeof(struct doveadm_question) <= 512, "a question is small");
 

@@ -20,8 +20,10 @@
 #include "mailhost/helper/answer_filter.h"
 #include "mailhost/helper/doveadm_server.h"
 #include "base/clock.h"
+#include "mailhost/helper/drain.h"
 #include "mailhost/helper/dsync_worker.h"
 #include "mailhost/helper/kept.h"
+#include "mailhost/helper/map.h"
 #include "mailhost/helper/probe_message.h"
 
 #define EXIT_REFUSED 64
@@ -104,6 +106,25 @@ static void leave(struct doveadm_server *s)
     _exit(EXIT_FAILED);
 }
 
+/* The file that came with the question. */
+static FILE *open_file(void)
+{
+    return lseek(3, 0, SEEK_SET) == 0 ? fdopen(3, "r") : NULL;
+}
+
+static int write_map(const struct order *o, const struct feed_config *config)
+{
+    struct error e = {0};
+    bool small = o->q.ask == DOVEADM_MAP_MOVES;
+    FILE *pairs = open_file();
+    if (pairs == NULL || map_write_users(config, small ? MAP_MOVES : MAP_HOMES, pairs, &e) != OK ||
+        (small && map_write_routes(config, o->q.names.store, o->q.mode, &e) != OK)) {
+        dprintf(STDERR_FILENO, "%s\n", e.text);
+        return EXIT_FAILED;
+    }
+    return 0;
+}
+
 /* Only doveadm-server itself knows whether Dovecot was reloaded after a change of its files. */
 static int ask_server(const struct order *o, const struct feed_config *config)
 {
@@ -112,6 +133,10 @@ static int ask_server(const struct order *o, const struct feed_config *config)
     s.user = o->q.user;
     s.fd = s.feed = -1;
     s.leave = leave;
+    if (o->q.ask == DOVEADM_DRAIN) {
+        FILE *users = open_file(), *out = fdopen(STDOUT_FILENO, "w");
+        return users != NULL && out != NULL && drain_users(&s, users, out) ? 0 : EXIT_FAILED;
+    }
     if (o->q.ask == DOVEADM_KEPT) {
         dprintf(STDOUT_FILENO, "%s", doveadm_server_keeps(&s) ? "yes\n" : "");
     } else {
@@ -141,10 +166,12 @@ static void run_child(const struct order *o, const struct feed_config *config,
         dprintf(STDERR_FILENO, "cannot run %s: %s\n", argv[0], strerror(errno));
         _exit(127);
     }
-    bool of_server = o->q.ask == DOVEADM_KEPT || o->q.ask == DOVEADM_PROBE;
-    if (of_server || answer_filter_needed(o->q.ask)) {
-        closefrom(3); /* no exec closes the lifeline here */
-        _exit(of_server ? ask_server(o, config) : run_filtered(o, config, argv));
+    bool of_map = o->q.ask == DOVEADM_MAP_HOMES || o->q.ask == DOVEADM_MAP_MOVES;
+    if (o->q.ask >= DOVEADM_KEPT || answer_filter_needed(o->q.ask)) {
+        closefrom(o->fds_n > FD_FILE ? 4 : 3); /* no exec closes the lifeline here */
+        _exit(of_map                     ? write_map(o, config)
+              : o->q.ask >= DOVEADM_KEPT ? ask_server(o, config)
+                                         : run_filtered(o, config, argv));
     }
     execute(argv);
 }
@@ -345,8 +372,8 @@ struct children {
     uint64_t expire_at_ms;
 };
 
-/* There is one keeper for a sweep, one for a look for hints, and one for each visit. More must
- * wait. Workers stay, so nothing waits for their end. */
+/* There is one keeper for a sweep, one for a look for hints, two for routing, and one for each
+ * visit. More must wait. Workers stay, so nothing waits for their end. */
 static void reap(struct children *c, uint64_t keepers_max)
 {
     pid_t pid;
@@ -407,7 +434,7 @@ void helper_serve(int socket, const struct feed_config *config)
     int feed = take_socket(socket);
     prctl(PR_SET_NAME, "mailfeed-helper");
     while (receive(feed, &o)) {
-        reap(&children, config->imap_children_max + 1);
+        reap(&children, config->imap_children_max + 1 + (config->routes_n > 0 ? 2 : 0));
         if (order_valid(&o)) {
             start(&children, feed, &o, config);
         }

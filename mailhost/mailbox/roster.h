@@ -122,7 +122,9 @@ struct feed_user {
     /* roster_digest() when the copy had all, before this feed started. 0: not known, or its first
      * visit is over. */
     uint64_t resumes;
-    bool resumes_third; /* the third store had all, too */
+    uint64_t search_ms;   /* when the record is asked for its home again */
+    uint64_t unrouted_ms; /* since when it has no line in the map (mailhost/routes.h); 0: it has */
+    bool resumes_third;   /* the third store had all, too */
     struct copy_user copy[COPIES];
     struct readback_user readback;
     char name[];

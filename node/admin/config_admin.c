@@ -8,15 +8,18 @@
 
 #include "base/cluster_settings.h"
 #include "base/setting_text.h"
+#include "base/text.h"
 #include "node/data/user_rule.h"
 #include "node/config.h"
 #include "node/data/cluster_config.h"
+#include "node/data/feed_table.h"
 #include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
 #include "node/net/link.h"
 #include "node/self.h"
 #include "proto/level.h"
+#include "proto/net/loop.h"
 
 /* ---- config get ---- */
 
@@ -135,9 +138,46 @@ static enum status check_level(struct admin *admin, uint64_t level, struct error
     return OK;
 }
 
-/* Checks what apply cannot check, because it sees only the state. */
-static enum status check(struct admin *admin, const Mq__AdminConfigSet *a, struct error *e)
+/* In the mode `manual` a home gets the passwords of its users. So no host may claim a user. */
+static enum status check_rules(const struct setting_list *rules, struct error *e)
 {
+    return !user_rules_trust_hosts(rules)
+               ? OK
+               : error_set(e, STATUS_CONFLICT,
+                           "in the mode manual, each rule of users.shard must name a shard, not "
+                           "`home`. For example: clusterctl config set users.shard 'queue/*=home "
+                           "*=SHARD'");
+}
+
+/* A store that copies its mail can be a home. A host that is silent may not route at all. */
+static enum status check_trials(const struct admin *admin, const struct feed_table *feeds,
+                                struct error *e)
+{
+    char name[TEXT_NAME_SIZE];
+    unsigned copying = 0;
+    for (const struct feed_word *w = feeds->words; w < feeds->words + feeds->n; w++) {
+        const Mq__FeedStatus *s = w->status;
+        bool heard =
+            !s->stopping && feed_word_age_ms(w, admin->self->loop->now_ms) <= FEED_SILENT_MS;
+        if (s->copy_to[0] != '\0' && (!heard || !s->can_route)) {
+            return error_set(e, STATUS_CONFLICT,
+                             "the mail host %s %s. clusterctl feed show %s says more",
+                             text_name(s->host, name),
+                             heard ? "has not passed the trial of its routing" : "is silent",
+                             text_word(s->host, "HOST"));
+        }
+        copying += s->copy_to[0] != '\0';
+    }
+    return copying >= 2 ? OK
+                        : error_set(e, STATUS_CONFLICT,
+                                    "no two mail stores copy their mail to each other. First: "
+                                    "clusterctl copy pair --plan");
+}
+
+/* Checks what apply cannot check, because it sees only the state. */
+static enum status check(struct service *service, const Mq__AdminConfigSet *a, struct error *e)
+{
+    struct admin *admin = service->admin;
     struct cluster_settings s;
     const struct cluster_setting *row = cluster_setting_find(a->key, e);
     if (row == NULL) {
@@ -148,6 +188,14 @@ static enum status check(struct admin *admin, const Mq__AdminConfigSet *a, struc
     }
     cluster_config_defaults(admin->cluster_config, &s); /* an empty value means the default */
     enum status status = a->value[0] == '\0' ? OK : cluster_setting_check(row, a->value, &s, e);
+    if (status == OK && MODE_OBSERVE + s.mode == MODE_MANUAL) {
+        status = check_trials(admin, service->feeds, e);
+        return status == OK ? check_rules(&admin->cluster_config->user_shards, e) : status;
+    }
+    if (status == OK && strcmp(a->key, "users.shard") == 0 &&
+        admin->cluster_config->mode == MODE_MANUAL) {
+        status = check_rules(&s.user_shards, e);
+    }
     if (status == OK && row->row.type == SETTING_TYPE_LIST) {
         return user_rules_check(&s.user_shards, shards_layout(admin->shards), e);
     }
@@ -160,7 +208,7 @@ void config_set_start(struct request *r, const Mq__AdminConfigSet *a)
     Mq__SettingSet set = MQ__SETTING_SET__INIT;
     struct error e = {0};
     uint8_t packed[2 * SETTING_TEXT_MAX];
-    if (check(r->service->admin, a, &e) != OK) {
+    if (check(r->service, a, &e) != OK) {
         request_refuse(r, e.status, e.text);
         return;
     }

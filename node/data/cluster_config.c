@@ -79,6 +79,7 @@ static void put_in_force(struct cluster_config *own, const struct cluster_settin
     own->user_shards = s->user_shards;
     own->copy_to = s->copy_to;
     own->delay_max_ms = s->delay_max_ms;
+    own->mode = MODE_OBSERVE + (unsigned)s->mode;
     host_tune(own->self->host, &t);
 }
 

@@ -11,6 +11,7 @@
 #include "node/config.h"
 #include "node/data/look.h"
 #include "proto/api.pb-c.h"
+#include "proto/states.h"
 
 #define CLUSTER_CONFIG_QUERY_MAX 16u
 
@@ -31,7 +32,8 @@ struct cluster_config {
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;
     uint64_t delay_max_ms;
-    char problem[200]; /* about a setting that could not be taken; empty = none */
+    enum failover_mode mode; /* not known before the first settings are read */
+    char problem[200];       /* about a setting that could not be taken; empty = none */
 };
 
 /* self->config still holds what the file says. It is copied before settings replace it. */

@@ -71,6 +71,18 @@ shard_id user_rule_shard(const struct setting_list *rules, const Mq__Layout *f, 
     return SHARD_DIRECTORY;
 }
 
+bool user_rules_trust_hosts(const struct setting_list *rules)
+{
+    char pattern[SETTING_ITEM_MAX];
+    for (unsigned i = 0; i < rules->n; i++) {
+        const char *to = split(rules->items[i], pattern);
+        if (to != NULL && strcmp(to, "home") == 0 && strncmp(pattern, "queue/", 6) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum status user_rules_check(const struct setting_list *rules, const Mq__Layout *f, struct error *e)
 {
     char pattern[SETTING_ITEM_MAX];

@@ -16,6 +16,9 @@
 /* SHARD_DIRECTORY: no rule gives this user a shard. */
 shard_id user_rule_shard(const struct setting_list *rules, const Mq__Layout *f, const char *user,
                          const char *site);
+/* Does a rule say `home`, for more than mail queues? Then the mail host that reports a new user
+ * first gets the user. */
+bool user_rules_trust_hosts(const struct setting_list *rules);
 /* Does each rule name a shard that there is? INVALID if not. */
 enum status user_rules_check(const struct setting_list *rules, const Mq__Layout *f,
                              struct error *e);

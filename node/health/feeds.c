@@ -162,7 +162,7 @@ static void problem(const struct judged *j, const Mq__FeedStatus *s, const Mq__F
     const char *host = text_name(s->host, names[0]);
     bool named = p->object[0] != '\0';
     struct finding *at =
-        add(j, FINDING_FEED_PROBLEM, problem_severity(p->kind),
+        add(j, FINDING_FEED_PROBLEM, problem_severity(p->kind, s->mode),
             p->since_ms != 0 ? record_ms_since(j->view, p->since_ms) : AGE_UNKNOWN);
     words_of_problem(p, &words);
     count_alike(s, p, at);

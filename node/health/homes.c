@@ -51,7 +51,7 @@ static void advise(const struct mail_sum *x, const Mq__FeedView *feed, bool dove
     }
     sentence_add(&s,
                  ". To serve this mail from its copy, keep that host off, and: clusterctl "
-                 "home set --store %s --to %s --plan",
+                 "failover %s --to %s --plan",
                  text_word(x->store, "STORE"),
                  text_word(feed != NULL ? feed->status->copy_to : "", "STORE"));
 }

@@ -9,6 +9,7 @@
 #include "proto/api.pb-c.h"
 #include "proto/batch.h"
 #include "proto/command.pb-c.h"
+#include "proto/states.h"
 #include "proto/unpack.h"
 #include "storage/cost.h"
 
@@ -166,10 +167,12 @@ enum status command_check(struct bytes command, const struct asker *a,
     } else if (m->body_case == MQ__COMMAND__BODY__NOT_SET) {
         s = error_set(e, STATUS_INVALID, "the command says nothing");
     } else {
+        bool reports = m->body_case == MQ__COMMAND__BODY_LEASE_ACQUIRE ||
+                       (m->body_case == MQ__COMMAND__BODY_HOME_CONFIRM &&
+                        m->home_confirm->word == HOME_BEGINS);
         *out_needs =
             (struct command_needs){command_level(m), command_cost(m, command.size), audited(m),
-                                   m->body_case == MQ__COMMAND__BODY_LEASE_ACQUIRE,
-                                   m->body_case == MQ__COMMAND__BODY_LAYOUT};
+                                   reports, m->body_case == MQ__COMMAND__BODY_LAYOUT};
         s = rights_command(a, m, e);
     }
     arena_reset(&arena);

@@ -72,6 +72,7 @@ static void answer(struct request *r, const char *store)
     Mq__FeedAnswer m = MQ__FEED_ANSWER__INIT;
     m.settings_version = c->settings != NULL ? c->settings->version : 0;
     m.copy_to = (char *)(uintptr_t)cluster_setting_item(&c->copy_to, store);
+    m.mode = c->mode;
     m.revoked = memcpy(revoked, self->revoked->list, sizeof(self->revoked->list));
     m.n_revoked = self->revoked->n;
     for (uint32_t i = 0; i < self->layout->nodes_n; i++) {

@@ -133,7 +133,7 @@ def test_the_users_of_a_lost_site_get_another_home(sites, beijing, shanghai, clu
 
     lab.burn([beijing.feed, beijing.dovecot])
     uidnext = shanghai.dovecot.number(ANNA, "uidnext")
-    cluster.change("home set --store beijing --to shanghai --old-host-is-off killed", "beijing")
+    cluster.change("failover beijing --to shanghai --old-host-is-off killed --no-wait", "beijing")
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     assert [user for user in unreadable if cluster.home_of(user) == "shanghai"] == []
     # The new home repeats no UID that the lost site may have given out.

@@ -78,7 +78,7 @@ def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, s
     eventually(lambda: "1 message is damaged: UID 5" in damage(cluster))
     assert cluster.severity_without_elections() == "yellow"
     assert cluster.ask("report lost-site beijing")["totals"]["messages"] == 2
-    assert cluster.ask(f"home set {ANNA} --to shanghai --plan")["messages_missing"] == 2
+    assert cluster.ask(f"failover {ANNA} --to shanghai --plan")["messages_missing"] == 2
     assert len(ledger.lost(beijing)) == 1
 
     follow_advice(cluster, ANNA)

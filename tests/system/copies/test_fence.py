@@ -19,12 +19,12 @@ def ended(site, user):
 
 
 def move(cluster, user, to):
-    cluster.change(f"home set {user} --to {to} --old-host-is-off test", confirm=user)
+    cluster.change(f"failover {user} --to {to} --old-host-is-off test --no-wait", confirm=user)
     eventually(lambda: cluster.home_of(user), equals=to)
 
 
 def follow_advice(cluster):
-    advice = eventually(lambda: re.search(r"confirm it: clusterctl home set (\S+) --to (\S+) ",
+    advice = eventually(lambda: re.search(r"confirm it: clusterctl failover (\S+) --to (\S+) ",
                                           cluster.screen("status")))
     move(cluster, *advice.groups())
     eventually(lambda: "MQ-HOME-UNCONFIRMED" not in cluster.findings())

@@ -103,7 +103,7 @@ def test_no_accident_takes_mail_from_the_copy(sites, beijing, shanghai, cluster,
 
     # 8. A feed comes back with an old generation, and with deletions of a former home.
     beijing.feed.freeze()
-    cluster.change(f"home set {old.user} --to shanghai --old-host-is-off test", confirm=old.user)
+    cluster.change(f"failover {old.user} --to shanghai --old-host-is-off test", confirm=old.user)
     eventually(lambda: cluster.home_of(old.user), equals="shanghai")
     letters = old.gets_mail_by_lmtp(at=shanghai, count=5)
     home.adm(f"expunge -u {old.user} mailbox INBOX uid 1:20")

@@ -141,8 +141,7 @@ def test_the_surviving_site_has_all_that_reached_it(sites, cluster, ledger, lab,
     for user in USERS:
         day.reached[user] |= set(day.holds(survivor, user))
     day.victim.burn()
-    cluster.change(f"home set --store {day.victim.name} --to {survivor.name} --old-host-is-off x",
-                   confirm=day.victim.name)
+    cluster.change(f"failover {day.victim.name} --old-host-is-off x", confirm=day.victim.name)
     eventually(lambda: {cluster.home_of(user) for user in USERS}, equals={survivor.name})
 
     def lacks(deleted_too):

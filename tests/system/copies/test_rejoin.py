@@ -42,7 +42,7 @@ def test_stranded_mail_comes_home_although_feeds_are_killed(sites, beijing, shan
     beijing.dovecot.kill()
 
     # Anna gets another home, and goes on there.
-    cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off killed", confirm=ANNA)
+    cluster.change(f"failover {ANNA} --to shanghai --old-host-is-off killed", confirm=ANNA)
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     # A deletion before the first report of the new home would count as a loss.
     eventually(lambda: cluster.is_led_by("shanghai", ANNA, "INBOX"))
@@ -96,7 +96,7 @@ def test_stranded_mail_comes_home_although_its_folder_was_deleted(sites, beijing
     beijing.feed.crash()
     anna.appends(at=beijing, count=2, folder="Work")
 
-    cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off killed", confirm=ANNA)
+    cluster.change(f"failover {ANNA} --to shanghai --old-host-is-off killed", confirm=ANNA)
     eventually(lambda: cluster.is_led_by("shanghai", ANNA, "Work"))
     with anna.imap(shanghai) as imap:
         imap.delete("Work")

@@ -203,7 +203,7 @@ def test_a_fire_after_a_failed_swap_leaves_no_mail_in_the_work_folder(sites, bei
     begin_a_swap_that_fails(sites, anna, full)
     beijing.burn()
     anna.gets_mail_by_lmtp(at=shanghai)
-    cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off burnt", confirm=ANNA)
+    cluster.change(f"failover {ANNA} --to shanghai --old-host-is-off burnt", confirm=ANNA)
     eventually(lambda: cluster.ask(f"home show {ANNA}")["home"], equals="shanghai")
     assert shanghai.dovecot.fetch(ANNA, "mailbox") == [("INBOX",)] * 6
     assert ledger.lost(shanghai) == []
@@ -235,7 +235,7 @@ def test_a_takeover_finds_the_mail_at_each_step_of_a_refill(sites, beijing, shan
         if user == deleted:
             copy.adm(f"mailbox delete -u {user} Work")
 
-        cluster.change(f"home set {user} --to shanghai --old-host-is-off burnt", confirm=user)
+        cluster.change(f"failover {user} --to shanghai --old-host-is-off burnt", confirm=user)
         eventually(lambda: cluster.ask(f"home show {user}")["home"], equals="shanghai")
         folder = copy.adm(f"mailbox list -u {user} -s Rec*").strip() if user == deleted else "Work"
         assert copy.fetch(user, "mailbox") == [("INBOX",)] + [(folder,)] * 4

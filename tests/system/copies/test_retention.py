@@ -100,7 +100,7 @@ def test_a_fire_during_a_move_loses_nothing_and_the_survivor_undeletes(sites, be
     beijing.burn()
     assert ledger.lost(shanghai) == []
 
-    eventually(lambda: cluster.change(f"home set {ANNA} --to shanghai --old-host-is-off burnt",
+    eventually(lambda: cluster.change(f"failover {ANNA} --to shanghai --old-host-is-off burnt",
                                       confirm=ANNA) or True)
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     undelete(cluster, f"{ANNA} --since {since}")

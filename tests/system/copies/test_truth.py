@@ -54,12 +54,13 @@ def test_new_mail_hides_no_gap_and_yellow_hides_no_loss(sites, beijing, shanghai
 @pytest.mark.seconds(35, full=150)
 def test_plans_say_how_old_they_are_and_a_lost_home_is_red(sites, beijing, shanghai, cluster, full):
     start(sites, full, ANNA, BO)
-    move = "home set --store beijing --to shanghai --old-host-is-off off --plan"
+    move = "failover beijing --to shanghai --old-host-is-off off --plan"
     eventually(lambda: re.search(r"lacks 0 of their messages as of \S+ ago.*OLD_HOST_RUNS",
                                  cluster.screen(move)))
-    for typo in ("--store bejing --to shanghai", "--store beijing --to shangai"):
-        eventually(lambda: "there is no mail store" in cluster.screen(f"home set {typo} --plan"))
-        assert cluster.ctl(f"home set {typo} --plan", code=None).returncode != 0
+    for typo in ("bejing --to shanghai", "beijing --to shangai"):
+        line = f"failover {typo} --plan"
+        eventually(lambda: re.search("there is no.* mail store", cluster.screen(line)))
+        assert cluster.ctl(line, code=None).returncode != 0
 
     def says_that_it_does_not_know(why):
         plan = cluster.screen(move)
@@ -84,7 +85,7 @@ def test_plans_say_how_old_they_are_and_a_lost_home_is_red(sites, beijing, shang
     eventually(lambda: says_that_it_does_not_know("its feed is silent"))
     eventually(lambda: "CRITICAL - HOME_DOWN: 2 users probably have no mail" in
                cluster.screen("status --nagios", code=NAGIOS_CRITICAL), seconds=90)
-    advice = eventually(lambda: re.search("clusterctl (home set .*) --plan",
+    advice = eventually(lambda: re.search("clusterctl (failover .*) --plan",
                                           cluster.ask("status")["next"] or ""))
     cluster.change(f"{advice[1]} --old-host-is-off burnt", confirm="beijing")
     eventually(lambda: [cluster.home_of(user) for user in (ANNA, BO)], equals=["shanghai"] * 2)

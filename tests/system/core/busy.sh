@@ -109,7 +109,9 @@ user move nobody mail
 user rename nobody somebody
 home list
 home show anna
-home set anna --to gone --plan
+switchover anna --to gone --plan
+failover anna --to gone --plan
+failback gone --plan
 copy check
 copy pair --plan
 copy off --plan

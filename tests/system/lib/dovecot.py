@@ -37,6 +37,7 @@ class Dovecot(Process):
         self.version, self.format = lab.random.choice(versions()), lab.random.choice(FORMATS)
         self.config = []  # texts for dovecot.conf, or functions that make one for this Dovecot
         self.imap_port, self.pop3_port, self.lmtp_port = lab.port(), lab.port(), lab.port()
+        self.address, self.passdb = "127.0.0.1", passwd_file  # the second is a part of the config
         self.dir = lab.dir / name
         self.config_file, self.users_file = self.dir / "dovecot.conf", self.dir / "users"
         self.homes, self.kept = self.dir / "home", self.dir / "kept"
@@ -55,10 +56,11 @@ class Dovecot(Process):
         # After a kill, the old pid may belong to another process, and Dovecot would not start.
         (self.dir / "run/master.pid").unlink(missing_ok=True)
         self.spawn(self.program("dovecot"), "-F", "-c", self.config_file)
-        self.wait_for_port(self.imap_port)
+        self.wait_for_port(self.imap_port, self.address)
 
     def write_config(self):
-        texts = [part(self) if callable(part) else part for part in (_base, *self.config)]
+        texts = [part(self) if callable(part) else part for part in
+                 (_base, self.passdb, *self.config)]
         self.config_file.write_text("\n".join(texts) + "\n!include_try conf.d/*.conf\n")
 
     def program(self, name):
@@ -131,7 +133,7 @@ class Dovecot(Process):
 
     def deliver(self, user, count=1):
         """Delivers messages by LMTP. The ledger does not learn of them."""
-        with smtplib.LMTP("127.0.0.1", self.lmtp_port, "client.test",
+        with smtplib.LMTP(self.address, self.lmtp_port, "client.test",
                           timeout=TIMEOUT_SECONDS) as lmtp:
             for n in range(count):
                 body = "x" * self.lab.random.randrange(1, 2000)
@@ -205,35 +207,20 @@ class Dovecot(Process):
 def _base(dovecot):
     internal, login = ("dovecot", "dovenull") if IS_ROOT else (OWNER.pw_name, OWNER.pw_name)
     chroot = "" if IS_ROOT else "chroot ="
-    passwd = dovecot.dir / "passwd"
     of_version = {"2.3": f"""
 disable_plaintext_auth = no
-mail_location = {dovecot.format}:~/Maildir
-passdb {{
-  driver = passwd-file
-  args = {passwd}
-}}
-userdb {{
-  driver = passwd-file
-  args = {passwd}
-}}""", "2.4": f"""
+mail_location = {dovecot.format}:~/Maildir""", "2.4": f"""
 dovecot_config_version = 2.4.0
 dovecot_storage_version = 2.4.0
 auth_allow_cleartext = yes
 mail_driver = {dovecot.format}
-mail_path = ~/Maildir
-passdb passwd-file {{
-  passwd_file_path = {passwd}
-}}
-userdb passwd-file {{
-  passwd_file_path = {passwd}
-}}"""}
+mail_path = ~/Maildir"""}
     return of_version[dovecot.version] + f"""
 protocols = imap pop3 lmtp
 base_dir = {dovecot.dir}/run
 state_dir = {dovecot.dir}/state
 log_path = {dovecot.log_file}
-listen = 127.0.0.1
+listen = {dovecot.address}
 ssl = no
 default_internal_user = {internal}
 default_internal_group = {grp.getgrgid(pwd.getpwnam(internal).pw_gid).gr_name}
@@ -262,6 +249,12 @@ service {name}-login {{
     port = 0
   }}
 }}""" for name, port in (("imap", dovecot.imap_port), ("pop3", dovecot.pop3_port)))
+
+
+def passwd_file(dovecot, kinds=("passdb", "userdb")):
+    block = {"2.3": "{} {{\n  driver = passwd-file\n  args = {}\n}}\n",
+             "2.4": "{} passwd-file {{\n  passwd_file_path = {}\n}}\n"}[dovecot.version]
+    return "".join(block.format(kind, dovecot.dir / "passwd") for kind in kinds)
 
 
 def with_attributes(dovecot):

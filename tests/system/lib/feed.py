@@ -33,11 +33,14 @@ class Feed(Process):
             "copy.kept_directory": dovecot.kept,
         }
 
-    def start(self):
+    def issue_certificate(self):
         if not self._certificate.exists():
             run(self.lab.build / "bin/clusterctl", "cert", "issue", "host", self.name,
                 "--site", self.site, "--store", self.site, "--ca", self.cluster.dir / "ca",
                 "--out", self._certificate.parent)
+
+    def start(self):
+        self.issue_certificate()
         self._write_config()
         self.spawn(self.lab.build / "bin/mailfeed", self.config_file)
 

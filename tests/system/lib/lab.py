@@ -105,10 +105,10 @@ class Process:
     def has_crashed(self):
         return self._child and not self.is_running() or SANITIZER.search(self.log())
 
-    def wait_for_port(self, port):
+    def wait_for_port(self, port, address="127.0.0.1"):
         def listens_or_ended():
             with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", port)) == 0 or not self.is_running()
+                return probe.connect_ex((address, port)) == 0 or not self.is_running()
         eventually(listens_or_ended)
         assert self.is_running(), f"{self.name} does not start."
 

@@ -5,8 +5,8 @@
     anna.reads(at=beijing)                  # it notes which message each UID names
     assert ledger.lost(shanghai) == []      # it logs in there, and reads all mail
 
-`at` is anything with smtp_port, imap_port or pop3_port. The ledger knows a message by its
-Message-ID, and ignores mail that it has not sent. A refusal or a broken connection raises OSError.
+`at` is a Site. The ledger knows a message by its Message-ID, and ignores mail that it has not sent.
+A refusal or a broken connection raises OSError.
 The message of such an attempt may exist or not, but never twice. Threads may share a ledger.
 """
 import contextlib
@@ -110,7 +110,7 @@ class Client:
                                 lambda text: smtp.sendmail("sender@ledger.test", self.user, text))
 
     def gets_mail_by_lmtp(self, at, count=1, size=1000):
-        with smtplib.LMTP("127.0.0.1", at.dovecot.lmtp_port, "client.test",
+        with smtplib.LMTP(at.dovecot.address, at.dovecot.lmtp_port, "client.test",
                           timeout=TIMEOUT_SECONDS) as lmtp:
             return self._submit(count, size,
                                 lambda text: lmtp.sendmail("sender@ledger.test", self.user, text))
@@ -122,8 +122,11 @@ class Client:
 
     def appends(self, at, count=1, size=1000, folder="INBOX"):
         with self.imap(at) as imap:
-            return self._submit(count, size,
-                                lambda text: _ok(imap.append(f'"{folder}"', None, None, text)))
+            return self.appends_in(imap, count, size, folder)
+
+    def appends_in(self, imap, count=1, size=1000, folder="INBOX"):
+        return self._submit(count, size,
+                            lambda text: _ok(imap.append(f'"{folder}"', None, None, text)))
 
     def _submit(self, count, size, send):
         ids = []
@@ -204,7 +207,7 @@ class Client:
     def imap(self, at):
         """Gives an imaplib session that is logged in."""
         try:
-            with imaplib.IMAP4("127.0.0.1", at.imap_port, TIMEOUT_SECONDS) as imap:
+            with imaplib.IMAP4(at.dovecot.address, at.imap_port, TIMEOUT_SECONDS) as imap:
                 imap.login(self.user, PASSWORD)
                 yield imap
         except imaplib.IMAP4.error as error:
@@ -214,7 +217,7 @@ class Client:
     def pop3(self, at):
         """Gives a poplib session that is logged in."""
         try:
-            with contextlib.closing(poplib.POP3("127.0.0.1", at.pop3_port,
+            with contextlib.closing(poplib.POP3(at.dovecot.address, at.pop3_port,
                                                 TIMEOUT_SECONDS)) as pop3:
                 pop3.user(self.user)
                 pop3.pass_(PASSWORD)

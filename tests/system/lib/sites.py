@@ -7,6 +7,7 @@ import itertools
 import shutil
 from collections import Counter
 
+from lib import routing
 from lib.cluster import FIVE_NODES
 from lib.dovecot import FORMATS, Dovecot, versions
 from lib.feed import Feed
@@ -75,7 +76,7 @@ class Sites:
         self.shanghai.dovecot.format = FORMATS[(run + seed + seed // 3) % 3]
 
     def start(self, *users, format=None, dovecot=None, feed=None, postfix=False, paired=True,
-              delay_ms=None, nodes=FIVE_NODES, settings=None):
+              delay_ms=None, nodes=FIVE_NODES, settings=None, mode=None):
         """Starts both sites. The seed draws the version and the format of each Dovecot.
 
         format    the format of both stores, for a test that touches their files
@@ -85,6 +86,7 @@ class Sites:
         paired    the feeds copy from the start; otherwise they wait for pair()
         delay_ms  the sites talk through the link, which delays each direction so long
         settings  more settings for all nodes
+        mode      the hosts can route, and failover.mode is "observe" or "manual". It needs root
         """
         link = None if delay_ms is None else self.link
         self.cluster.create(nodes, settings, link=link)
@@ -93,6 +95,8 @@ class Sites:
             for site, other in zip(self._all[1:] + self._all[:1], self):
                 other.copy_port = link.route(site.feed.name, other.feed.name, other.copy_port)
             link.start(delay_ms)
+        if mode:
+            routing.prepare(self, feed or {})
         for site, other in ways:
             site.dovecot.format = format or site.dovecot.format
             site.dovecot.config.append(dovecot or "")
@@ -111,6 +115,17 @@ class Sites:
             site.feed.start()
         for site in self:  # Dovecot drops its hints until then
             eventually(lambda: site.feed.events("feed.started"))
+        if mode == "manual":
+            self.set_mode(mode)
+
+    def set_mode(self, mode):
+        """Returns when each Dovecot follows the mode, and takes mail for all users."""
+        self.cluster.change(f"config set failover.mode {mode}", confirm="failover.mode")
+        for site in self:
+            eventually(lambda: routing.is_in_force(site, mode))
+        for site in self:  # a user without mail gets a home only now
+            for user in site.dovecot.users:
+                eventually(lambda: routing.answer_of_lmtp(user, site), equals=250)
 
     def pair(self):
         addresses = " ".join(f"{site.name}@localhost:{site.copy_port}" for site in self)

@@ -54,7 +54,7 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
         plan = survivor.ask("recover --plan")
         named = survivor.ctl(f"report lost-site {lost.name} --local -o csv", code=None).stdout
         screen = survivor.ctl(f"recover --apply {plan['hash']} --reason fire").stdout
-        for line in printed(screen, "home set"):
+        for line in printed(screen, "failover"):
             cluster.change(line, confirm=lost.name)
         eventually(lambda: cluster.home_of(anna.user), equals=left.name)
 
@@ -105,7 +105,7 @@ def test_slow_commands_say_soon_that_the_quorum_is_lost(cluster, lab):
     lab.burn([cluster.nodes["bj1"], cluster.nodes["wit1"]])
     eventually(lambda: cluster.ctl("status", EXIT_NO_QUORUM))
     assert "--timeout 10s" in cluster.nodes["sh1"].ctl("recover --plan --timeout 3s", None).stderr
-    lines = "copy status", "report lost-site beijing", "home set --store a --to b --plan"
+    lines = "copy status", "report lost-site beijing", "failover a --to b --plan"
     for command in [cluster.background(line) for line in lines]:
         assert command.wait() == EXIT_RED  # long before its own limit of ten minutes
 
@@ -188,7 +188,7 @@ def test_mail_comes_home_from_a_move_that_the_survivor_never_saw(sites, beijing,
     sites.wait_until_equal(li.user)
     eventually(cluster.says_all_mail_is_twice)
     shanghai.burn()
-    cluster.change("home set --store shanghai --to beijing --old-host-is-off cut", "shanghai")
+    cluster.change("failover shanghai --to beijing --old-host-is-off cut --no-wait", "shanghai")
     eventually(lambda: cluster.home_of(li.user), equals="beijing")
     li.gets_mail_by_lmtp(at=beijing, count=3)
     lab.burn([cluster.nodes["wit1"]])

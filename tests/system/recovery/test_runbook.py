@@ -181,7 +181,7 @@ def test_both_sites_burn(sites, beijing, shanghai, cluster, ledger):
 
     operator = Operator(cluster, "sg1").opens("Both data centres burn", "NO_QUORUM")
     cluster.bind(operator.runs("recover --config"))
-    operator.runs("--store shanghai")
+    operator.runs("failover shanghai")
     eventually(lambda: [cluster.home_of(ANNA), cluster.home_of(LI)], equals=["singapore"] * 2)
     anna.gets_mail_by_lmtp(at=singapore)
     operator.runs("join sh1")

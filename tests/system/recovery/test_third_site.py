@@ -80,9 +80,9 @@ def test_both_sites_burn_and_are_rebuilt_from_singapore(sites, beijing, shanghai
     named = standby.ctl("report lost-site beijing shanghai --local -o csv", code=None).stdout
     assert re.findall(r"^message,(.*?),", named, re.MULTILINE) == [first.user]
     screen = standby.ctl(f"recover --apply {plan['hash']} --reason fire").stdout
-    moves = printed(screen, "home set")
+    moves = printed(screen, "failover")
     for line in moves:
-        standby.ctl(f"{line} --confirm {line.split()[3]} --reason fire")
+        standby.ctl(f"{line} --no-wait --confirm {line.split()[1]} --reason fire")
     eventually(lambda: [row for row in standby.ask("home list")["homes"]
                         if row["home"] != "singapore"], equals=[], seconds=patience)
     commands, seconds = 3 + len(moves), time.time() - began
@@ -168,9 +168,9 @@ def test_singapore_gives_the_new_home_what_only_it_has_got(sites, beijing, shang
     eventually(lambda: cluster.findings().get("COPY_BEHIND", {}).get("object"), equals="shanghai")
     beijing.burn()
     link.heal()
-    plan = eventually(lambda: cluster.ask("home set --store beijing --to shanghai --plan"))
+    plan = eventually(lambda: cluster.ask("failover beijing --to shanghai --plan"))
     assert plan["messages_missing"] == 2
-    cluster.change("home set --store beijing --to shanghai --old-host-is-off fire", "beijing")
+    cluster.change("failover beijing --to shanghai --old-host-is-off fire --no-wait", "beijing")
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     anna.gets_mail_by_lmtp(at=shanghai)
     eventually(lambda: recorded(cluster)["shanghai"], equals=4)

@@ -21,7 +21,7 @@ from lib.wait import eventually
 
 SHARDS = ("mail-beijing", "mail-more")
 ROUND_TRIPS_MAX = 200
-MOVE = "home set --store beijing --to shanghai --old-host-is-off burnt"
+MOVE = "failover beijing --to shanghai --old-host-is-off burnt --no-wait"
 CONFIRM = "--confirm beijing --reason test"
 
 
@@ -128,7 +128,7 @@ def test_commands_make_no_request_for_each_user_in_a_row(cluster, link, full):
         moves = cluster.nodes["sh1"].log().count('request="home_move')
         assert moves == len(SHARDS) if full else moves > 0
 
-        ask(f"home set --store beijing --to beijing {CONFIRM}")
+        ask(f"failover beijing --to beijing {CONFIRM}")
         repair = ask("repair shanghai --confirm shanghai --reason test")
         assert len(repair["users"]) == len(ask("copy status")["repairs"]) >= tenth
         ask(f"held release --store beijing {CONFIRM}")
@@ -145,7 +145,7 @@ def test_a_takeover_has_more_users_under_way_than_it_has_lanes(sites, beijing, s
         beijing.dovecot.write_file(user, "", b"Subject: old\n\ntext\n")
     beijing.dovecot.version = shanghai.dovecot.version = versions()[0]
     sites.start(*users, format="maildir", delay_ms=0, nodes=THREE_NODES)
-    eventually(lambda: cluster.ask(f"{MOVE} --plan")["messages_missing"] == 0
+    eventually(lambda: cluster.ask("switchover beijing --plan")["messages_missing"] == 0
                and len(cluster.ask("home list")["homes"]) == len(users), seconds=60 + len(users))
     sites.wait_until_equal(users[0], users[-1])
     link.command("delay 35", "*wit1*")

@@ -17,7 +17,8 @@ static void every_row_is_found_by_its_key_and_takes_its_default(void)
         CHECK_OK(cluster_setting_check(row, row->row.fallback, &s, &e));
         CHECK_STR_EQ(setting_value_format(&row->row, &s, text, sizeof(text)), row->row.fallback);
         CHECK(cluster_setting_check(row, "nonsense", NULL, &e) != OK && e.text[0] != '\0');
-        if (row->row.type != SETTING_TYPE_BOOLEAN && row->row.type != SETTING_TYPE_LIST) {
+        if (row->row.type != SETTING_TYPE_BOOLEAN && row->row.type != SETTING_TYPE_LIST &&
+            row->row.type != SETTING_TYPE_CHOICE) {
             setting_number_format(&row->row, row->row.max, text, sizeof(text));
             CHECK_OK(cluster_setting_check(row, text, NULL, &e));
             CHECK(cluster_setting_check(row, "0", NULL, &e) != OK);

@@ -266,8 +266,8 @@ static void a_command_in_a_text_can_be_pasted(void)
 {
     check_at_40_columns("If it is gone: clusterctl member replace bj1. Then wait",
                         "If it is gone:\n  clusterctl member replace bj1. Then\n  wait\n");
-    check_at_40_columns("undo: clusterctl home set anna@example.org --to beijing --plan",
-                        "undo: clusterctl home set \\\n  anna@example.org --to beijing --plan\n");
+    check_at_40_columns("undo: clusterctl failover anna@example.org --to beijing --plan",
+                        "undo: clusterctl failover \\\n  anna@example.org --to beijing --plan\n");
     check_at_40_columns("clusterctl drain bj1 --reason 'empty disk, again' --plan",
                         "clusterctl drain bj1 --reason \\\n  'empty disk, again' --plan\n");
     check_at_40_columns("run clusterctl drain a --reason 'no disk'",

@@ -25,7 +25,7 @@ enum status call_start(struct call *c, struct uplink *u, const ProtobufCMessage 
     return OK;
 }
 
-static void on_changed(void *arg, const struct home_user *u)
+static void on_changed(void *arg, struct home_user *u)
 {
     (void)arg;
     (void)u;
@@ -145,6 +145,42 @@ static void a_home_changes_only_for_a_higher_generation(void)
                  p.disputed ? " disputed" : "");
         CHECK_STR_EQ(said, rows[i].then);
     }
+}
+
+static const char *plan_of(struct known_home known, Mq__Home row, enum move_stage stage)
+{
+    static char said[100];
+    row.stage = stage;
+    struct homes_plan p = homes_plan(&known, &row, "s");
+    snprintf(said, sizeof(said), "%s%s%s", p.home.closed ? "closed" : "open",
+             p.moves_here ? " moves" : "", p.leaves ? " leaves" : "");
+    return said;
+}
+
+static void a_store_that_may_have_released_a_user_opens_only_for_a_higher_generation(void)
+{
+    const struct known_home copy = {"b", 1, 10, false}, open = {"s", 1, 10, false},
+                            closed = {"s", 1, 20, true};
+    CHECK_STR_EQ(plan_of(copy, row_of("b", 1, "s", 20), MOVE_WAITS), "open");
+    CHECK_STR_EQ(plan_of(copy, row_of("b", 1, "s", 20), MOVE_RELEASED), "closed moves");
+    CHECK_STR_EQ(plan_of(open, row_of("s", 1, "b", 20), MOVE_WAITS), "open leaves");
+    CHECK_STR_EQ(plan_of(open, row_of("s", 1, "b", 20), MOVE_RELEASED), "closed leaves");
+    CHECK_STR_EQ(plan_of(open, row_of("s", 1, "b", 20), MOVE_FORCED), "closed");
+    CHECK_STR_EQ(plan_of(closed, row_of("s", 1, "b", 20), MOVE_WAITS), "closed leaves");
+    CHECK_STR_EQ(plan_of(closed, row_of("s", 1, "", 10), MOVE_FORCED), "closed"); /* a backup */
+    CHECK_STR_EQ(plan_of(closed, row_of("s", 2, "b", 30), MOVE_WAITS), "open leaves");
+    CHECK_STR_EQ(plan_of(closed, row_of("s", 2, "", 30), MOVE_FORCED), "open");
+}
+
+static void the_mode_outlives_the_feed_and_a_node_that_does_not_know_it(void)
+{
+    begin();
+    homes_keep_mode(&homes, MODE_MANUAL);
+    homes_keep_mode(&homes, MODE_UNKNOWN);
+    write_out();
+    CHECK_OK(restart((struct uuid){0}));
+    CHECK_EQ(homes.mode, MODE_MANUAL);
+    end();
 }
 
 static void a_run_is_admitted_when_its_home_is_synced_and_then_without_the_nodes(void)
@@ -284,6 +320,8 @@ static void two_feeds_do_not_share_a_directory(void)
 CHECK_MAIN
 {
     RUN(a_home_changes_only_for_a_higher_generation);
+    RUN(a_store_that_may_have_released_a_user_opens_only_for_a_higher_generation);
+    RUN(the_mode_outlives_the_feed_and_a_node_that_does_not_know_it);
     RUN(a_run_is_admitted_when_its_home_is_synced_and_then_without_the_nodes);
     RUN(a_gate_that_has_closed_stays_closed_after_a_restart_without_the_nodes);
     RUN(a_feed_stays_with_the_recovered_cluster_although_its_file_names_the_old_one);

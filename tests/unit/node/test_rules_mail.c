@@ -202,7 +202,7 @@ static void a_home_is_down_when_nothing_else_explains_a_long_silence(void)
         CHECK(w.verdict.summary_severity >= SEVERITY_YELLOW);
         if (rows[i].summary != NULL) {
             begins_with(w.verdict.summary, rows[i].summary);
-            CHECK(strstr(w.verdict.next, "clusterctl home set --store beijing --to ") != NULL);
+            CHECK(strstr(w.verdict.next, "clusterctl failover beijing --to ") != NULL);
         }
     }
 }

@@ -474,6 +474,96 @@ static void a_plan_is_taken_back_and_a_late_confirmation_is_refused(void)
     rig_close(&r);
 }
 
+static enum status switch_over(struct rig *r, const char *store, uint64_t generation)
+{
+    RIG_COMMAND(c, HOME_SET, home_set, Mq__HomeSet, MQ__HOME_SET__INIT);
+    c_home_set.user = (char *)(uintptr_t) "ada";
+    c_home_set.store = (char *)(uintptr_t)store;
+    c_home_set.generation = generation;
+    c_home_set.planned = true;
+    return rig_run(r, &c);
+}
+
+static enum status says(struct rig *r, const char *store, enum home_word word, uint64_t generation)
+{
+    RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
+    c_home_confirm.user = (char *)(uintptr_t) "ada";
+    c_home_confirm.store = (char *)(uintptr_t)store;
+    c_home_confirm.generation = generation;
+    c_home_confirm.word = word;
+    return rig_run(r, &c);
+}
+
+static void a_switchover_needs_the_release_of_the_home(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_EQ(says(&r, "home", HOME_RELEASES, 2), STATUS_PLAN_STALE);
+    CHECK_OK(switch_over(&r, "copy", 1));
+    CHECK_EQ(confirm(&r, "copy", 2), STATUS_CONFLICT);
+    CHECK_EQ(says(&r, "copy", HOME_RELEASES, 2), STATUS_PLAN_STALE);
+    CHECK_OK(says(&r, "home", HOME_RELEASES, 2));
+    CHECK_OK(says(&r, "home", HOME_RELEASES, 2));
+    CHECK_OK(switch_over(&r, "copy", 1)); /* said twice, it does not take the release back */
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_EQ(says(&r, "home", HOME_RECLAIMS, 2), STATUS_PLAN_STALE);
+    CHECK_STR_EQ(home(&r), "copy 2");
+    rig_close(&r);
+}
+
+static void a_release_that_is_taken_back_lets_no_late_confirmation_in(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_OK(switch_over(&r, "copy", 1));
+    CHECK_OK(says(&r, "home", HOME_RELEASES, 2));
+    CHECK_OK(says(&r, "home", HOME_RECLAIMS, 2));
+    CHECK_STR_EQ(home(&r), "home 2 > copy");
+    CHECK_EQ(says(&r, "home", HOME_RELEASES, 2), STATUS_PLAN_STALE);
+    CHECK_EQ(confirm(&r, "copy", 2), STATUS_CONFLICT);
+    CHECK_EQ(confirm(&r, "copy", 3), STATUS_CONFLICT);
+    CHECK_OK(says(&r, "home", HOME_RELEASES, 3));
+    CHECK_EQ(confirm(&r, "copy", 2), STATUS_CONFLICT);
+    CHECK_OK(confirm(&r, "copy", 3));
+    rig_close(&r);
+}
+
+static void a_switchover_waits_for_a_repair_and_a_failover_for_nothing(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_EQ(says(&r, "copy", HOME_REPAIRS, 0), STATUS_PLAN_STALE);
+    CHECK_OK(switch_over(&r, "copy", 1));
+    CHECK_OK(says(&r, "home", HOME_REPAIRS, 0));
+    CHECK_STR_EQ(home(&r), "home 1 > copy");
+    CHECK_EQ(says(&r, "home", HOME_RELEASES, 2), STATUS_PLAN_STALE);
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_EQ(says(&r, "home", HOME_RECLAIMS, 3), STATUS_PLAN_STALE);
+    CHECK_OK(confirm(&r, "copy", 3));
+    rig_close(&r);
+}
+
+static void a_user_without_mail_gets_a_home_at_the_own_site_only(void)
+{
+    struct rig r;
+    open_home(&r);
+    speak(&r, "copy");
+    speak(&r, "home");
+    CHECK_OK(says(&r, "copy", HOME_BEGINS, 0));
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(says(&r, "home", HOME_BEGINS, 0));
+    CHECK_OK(says(&r, "home", HOME_BEGINS, 0));
+    CHECK_STR_EQ(home(&r), "home 1");
+    rig_close(&r);
+
+    open_home(&r); /* the user's mail lies at the other site */
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    speak(&r, "home");
+    CHECK_OK(says(&r, "home", HOME_BEGINS, 0));
+    CHECK_STR_EQ(home(&r), "none");
+    rig_close(&r);
+}
+
 static void no_home_moves_while_the_old_one_may_take_mail(void)
 {
     struct rig r;
@@ -926,6 +1016,10 @@ CHECK_MAIN
     RUN(a_feed_watches_the_homes_of_its_store_and_of_its_partner);
     RUN(a_third_store_cannot_report_a_user_who_is_copied);
     RUN(a_plan_is_taken_back_and_a_late_confirmation_is_refused);
+    RUN(a_switchover_needs_the_release_of_the_home);
+    RUN(a_release_that_is_taken_back_lets_no_late_confirmation_in);
+    RUN(a_switchover_waits_for_a_repair_and_a_failover_for_nothing);
+    RUN(a_user_without_mail_gets_a_home_at_the_own_site_only);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
     RUN(a_store_that_is_forgotten_is_no_next_home);
     RUN(a_repair_lasts_until_its_home_confirms_it_or_another_order_comes);

@@ -1,28 +1,21 @@
-/* The commands that give the feeds an order for some users: clusterctl home set, repair and
- * copy seed. All have the same steps:
+/* clusterctl repair and copy seed. Both have the same steps:
  *
  *   read the users in the record -> show the plan with a hash, or submit a HomeSet for each user
  *
- * `home set` for a whole store submits one HomeMove for each shard instead.
- *
- * They only write the order into the record. The feeds carry it out (mailhost/takeover.h,
- * mailhost/copy/repair.h). */
-#include <inttypes.h>
+ * They only write the order into the record. The feeds carry it out (mailhost/copy/repair.h). */
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/suggestion.h"
 #include "base/text.h"
 #include "ctl/client/burst.h"
 #include "ctl/client/page.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
-#include "ctl/mail/store_age.h"
-#include "proto/home_move.h"
+#include "ctl/mail/store.h"
 #include "proto/mail_sums.h"
 #include "proto/words.h"
 
-#define USERS_SHOWN 20u /* of more, `home set` shows those who would leave mail behind */
+#define USERS_SHOWN 20u
 
 struct order { /* for one user */
     char user[NAME_SIZE], store[NAME_SIZE];
@@ -31,33 +24,27 @@ struct order { /* for one user */
     bool disputes; /* --good decides about some messages */
 };
 
-struct move {
+struct repairs {
     struct ctl *c;
-    const char *to;     /* the new home; NULL for a repair */
-    enum repair repair; /* REPAIR_NONE: the command is `home set` */
-    const char *store;  /* whose users are meant; NULL: they are named */
-    bool known;         /* some user has a copy */
+    enum repair repair;
+    const char *store; /* whose users are meant; NULL: they are named */
+    bool known;        /* some user has a copy */
     struct plan *plan;
     json_t *rows;
     const struct subject *user; /* the one at hand */
     uint64_t disputed;          /* its messages for which --good decides */
     struct buffer orders;       /* of struct order */
-    struct {
-        unsigned users;
-        uint64_t seen;
-    } shards[SHARDS_MAX]; /* instead of orders: what each HomeMove changes */
-    unsigned users_n;     /* read so far */
-    bool few;             /* the plan shows each user */
+    unsigned users_n;           /* read so far */
     uint64_t lacks, messages;
     unsigned emptied;   /* users whose INBOX at home is gone */
     unsigned stay;      /* users for whom nothing changes */
     char left_out[256]; /* the last of them who would need a repair, and why; or empty */
     struct store_ages ages;
-    json_t *stores; /* the keys are the stores that the counts rest on; true: users leave it */
+    json_t *stores; /* the keys are the stores that the counts rest on */
     bool old;       /* some count is not known now */
 };
 
-static enum status add_order(struct move *m, const char *store, const char *copy)
+static enum status add_order(struct repairs *m, const char *store, const char *copy)
 {
     struct order o = {.generation = m->user->generation, .disputes = m->disputed > 0};
     snprintf(o.user, sizeof(o.user), "%s", m->user->user);
@@ -71,8 +58,8 @@ static enum status add_order(struct move *m, const char *store, const char *copy
 /* ---- messages on whose text the stores disagree ---- */
 
 /* Counts them in one mailbox. With `decides` it also tells the record that --good is right. */
-static enum status each_dispute_in(struct move *m, char *user, const Mq__Mailbox *box, char *store,
-                                   struct burst *decides)
+static enum status each_dispute_in(struct repairs *m, char *user, const Mq__Mailbox *box,
+                                   char *store, struct burst *decides)
 {
     Mq__QueryMessages asked = MQ__QUERY_MESSAGES__INIT;
     Mq__Query query = QUERY_OF(MESSAGES, messages, &asked);
@@ -101,7 +88,7 @@ static enum status each_dispute_in(struct move *m, char *user, const Mq__Mailbox
     return pages_end(&p);
 }
 
-static enum status each_dispute(struct move *m, const char *name, struct burst *decides)
+static enum status each_dispute(struct repairs *m, const char *name, struct burst *decides)
 {
     char *user = (char *)(uintptr_t)name;
     Mq__QueryMailboxes asked = MQ__QUERY_MAILBOXES__INIT;
@@ -126,66 +113,20 @@ static enum status each_dispute(struct move *m, const char *name, struct burst *
 
 /* Notes that the plan compares this store with the home of the user at hand. True: what the record
  * knows of them is old. */
-static bool rests_on(struct move *m, const char *store)
+static bool rests_on(struct repairs *m, const char *store)
 {
     const char *home = m->user->home;
     bool old = home_counts_are_old(&m->ages, m->user, store);
     if (home[0] != '\0') {
-        json_object_set_new(m->stores, home,
-                            json_boolean(m->to != NULL && strcmp(home, m->to) != 0));
+        json_object_set_new(m->stores, home, json_null());
     }
-    json_object_set_new(m->stores, store, json_false());
+    json_object_set_new(m->stores, store, json_null());
     m->old = m->old || old;
     return old;
 }
 
-static void show_user(struct move *m, const struct holding *x, uint64_t lacks, bool old)
-{
-    const struct subject *u = m->user;
-    screen_line(m->plan->s,
-                "  %s: home %s. %s lacks %s of %" PRIu64 " messages and %" PRIu64 " of %" PRIu64
-                " mailboxes, and %s",
-                u->user, u->home[0] != '\0' ? u->home : "none", m->to, COUNT_IF_KNOWN(lacks, old),
-                u->messages, u->mailboxes - x->mailboxes, u->mailboxes,
-                COUNT(x->diverged, "message differs", "messages differ"));
-}
-
-/* What the new home lacks of this user. */
-static enum status plan_user(struct move *m, const Mq__LayoutShard *shard)
-{
-    const struct subject *u = m->user;
-    const struct holding to = home_holding(u, m->to), *x = &to;
-    uint64_t lacks = u->messages - x->messages;
-    bool old = rests_on(m, m->to);
-    m->stay += strcmp(u->home, m->to) == 0;
-    m->lacks += lacks;
-    plan_add_text(m->plan, u->user);
-    plan_add_number(m->plan, u->generation);
-    plan_add_number(m->plan, lacks);
-    if (lacks > 0 || x->diverged > 0 || m->few) {
-        show_user(m, x, lacks, old);
-    }
-    json_t *row =
-        json_pack("{s:o, s:o, s:o, s:o}", "user", json_text(u->user), "home", json_text(u->home),
-                  "messages_missing", json_count_or_null(!old || lacks > 0, lacks),
-                  "messages_diverged", json_count(x->diverged));
-    json_array_append_new(m->rows, row);
-    if (shard == NULL) {
-        return add_order(m, m->to, "");
-    }
-    bool changes =
-        u->repair != REPAIR_NONE || strcmp(u->next[0] != '\0' ? u->next : u->home, m->to) != 0;
-    if (changes) {
-        struct bytes name = {(const uint8_t *)u->user, strlen(u->user)};
-        uint64_t *seen = &m->shards[shard->shard].seen;
-        *seen = home_move_sum(*seen, name, u->generation);
-        m->shards[shard->shard].users++;
-    }
-    return OK;
-}
-
 /* The record does not follow such a loss. Only the feed of the home knows of it. */
-static bool may_be_emptied(const struct move *m)
+static bool may_be_emptied(const struct repairs *m)
 {
     const Mq__FeedView *view = store_age(&m->ages, m->user->home).feed;
     const Mq__FeedStatus *feed = view != NULL ? view->status : NULL;
@@ -199,7 +140,7 @@ static bool may_be_emptied(const struct move *m)
 }
 
 /* NULL: the home of the user at hand copies to no third store. */
-static const Mq__FeedStatus *feed_with_third(const struct move *m)
+static const Mq__FeedStatus *feed_with_third(const struct repairs *m)
 {
     const Mq__FeedView *view = store_age(&m->ages, m->user->home).feed;
     return view != NULL && mail_sums_third(view->status) != NULL ? view->status : NULL;
@@ -207,7 +148,7 @@ static const Mq__FeedStatus *feed_with_third(const struct move *m)
 
 /* A repair is for one copy. That is the partner, unless the third store can do more now. A third
  * store that only lags needs no repair. */
-static struct holding partner_or_third(const struct move *m, const Mq__FeedStatus *feed)
+static struct holding partner_or_third(const struct repairs *m, const Mq__FeedStatus *feed)
 {
     const struct subject *u = m->user;
     struct holding partner = home_holding(u, feed->copy_to),
@@ -225,7 +166,7 @@ static struct holding partner_or_third(const struct move *m, const Mq__FeedStatu
 }
 
 /* Of several former copies, the fullest. */
-static struct holding copy_of(const struct move *m)
+static struct holding copy_of(const struct repairs *m)
 {
     const struct subject *u = m->user;
     struct holding best = {0};
@@ -244,11 +185,11 @@ static struct holding copy_of(const struct move *m)
 }
 
 /* Why a user cannot be repaired; NULL: there is no such reason. */
-static const char *obstacle(const struct move *m, const struct holding *copy, uint64_t disputed)
+static const char *obstacle(const struct repairs *m, const struct holding *copy, uint64_t disputed)
 {
     const struct subject *u = m->user;
     const char *good = m->c->arguments.options.good;
-    if (u->home[0] == '\0' || u->next[0] != '\0') {
+    if (u->home[0] == '\0' || (u->next[0] != '\0' && u->stage != MOVE_WAITS)) {
         return "the user has no home, or is getting another one";
     }
     if (copy->mailboxes == 0) {
@@ -271,7 +212,7 @@ static const char *obstacle(const struct move *m, const struct holding *copy, ui
     return NULL;
 }
 
-static enum status plan_repair(struct move *m)
+static enum status plan_repair(struct repairs *m)
 {
     const struct subject *u = m->user;
     const struct holding copy = copy_of(m);
@@ -314,28 +255,23 @@ static enum status plan_repair(struct move *m)
     return add_order(m, u->home, feed_with_third(m) != NULL ? copy.store : "");
 }
 
-/* shard: NULL for a named user. A store is seeded as a copy, and repaired as home and copy. */
+/* A store is seeded as a copy, and repaired as home and copy. */
 static enum status plan_subject(void *arg, const struct subject *u, const Mq__LayoutShard *shard)
 {
-    struct move *m = arg;
+    struct repairs *m = arg;
+    (void)shard;
     if (m->repair == REPAIR_SEED && strcmp(u->home, m->store) == 0) {
         return OK;
-    }
-    if (shard != NULL && shard->shard >= SHARDS_MAX) {
-        return ctl_refuse(m->c, STATUS_INTERNAL, "the node's answer cannot be read");
     }
     m->user = u;
     m->users_n++;
     m->disputed = 0;
-    if (m->repair == REPAIR_NONE) {
-        return plan_user(m, shard);
-    }
     enum status s = u->damaged > 0 ? each_dispute(m, u->user, NULL) : OK;
     return s == OK ? plan_repair(m) : s;
 }
 
 /* prefix: what stands before the summary. */
-static void repair_summary(const struct move *m, const char *prefix)
+static void repair_summary(const struct repairs *m, const char *prefix)
 {
     screen_summary(m->plan->s,
                    m->repair == REPAIR_SEED ? "%sfor %s the seed gives up %s, and gets %s"
@@ -344,49 +280,24 @@ static void repair_summary(const struct move *m, const char *prefix)
                    COUNT(m->messages, "message", "messages"), COUNT_IF_KNOWN(m->lacks, m->old));
 }
 
-/* In a planned move Dovecot runs, and only takes no logins and deliveries. So this only warns. */
-static void warn_of_living_home(const struct record_age *age, const char *store, struct screen *s)
-{
-    char text[600], hint[400], names[2][TEXT_NAME_SIZE], span[SPAN_TEXT_SIZE];
-    text_format(text, sizeof(text),
-                "the old host may still run: the feed on %s reported %s ago, and its Dovecot "
-                "answered. Mail that reaches store %s after its last report is not counted "
-                "here, and may stay behind",
-                text_name(age->feed->status->host, names[0]), span_format(age->feed->age_ms, span),
-                text_name(store, names[1]));
-    text_format(hint, sizeof(hint),
-                "end logins and deliveries there, and wait for a plan with a later report. After "
-                "the move, clusterctl repair %s --plan brings home what stayed behind",
-                text_word(store, "STORE"));
-    screen_message(s, "OLD_HOST_RUNS", SEVERITY_YELLOW, store, text, hint);
-}
-
 /* A store that has just returned reports its users one after the other. The order leaves out those
- * whose mail the record does not have yet, so the operator must know how old the facts are. Returns
- * the highest age. */
-static uint64_t show_ages(struct move *m, struct screen *s)
+ * whose mail the record does not have yet, so the operator must know how old the facts are. */
+static void show_ages(struct repairs *m, struct screen *s)
 {
     const char *store;
-    json_t *left;
-    uint64_t ms = 0;
-    if (m->store != NULL && m->repair != REPAIR_NONE) {
+    json_t *unused;
+    if (m->store != NULL) {
         screen_set(s, "reported_up_to",
                    json_time(store_sums_of(&m->ages.sums, m->store).complete_ms));
-        json_object_set_new(m->stores, m->store, json_false());
+        json_object_set_new(m->stores, m->store, json_null());
     }
-    json_object_foreach(m->stores, store, left)
+    json_object_foreach(m->stores, store, unused)
     {
-        struct record_age age = store_age(&m->ages, store);
         store_age_show(&m->ages, store, s);
-        ms = age.ms > ms ? age.ms : ms;
-        if (json_is_true(left) && age.state <= RECORD_LATE && age.feed != NULL) {
-            warn_of_living_home(&age, store, s);
-        }
     }
-    return ms;
 }
 
-static enum status describe_repair(struct move *m, struct screen *s)
+static enum status describe_repair(struct repairs *m, struct screen *s)
 {
     if (!m->known) {
         return ctl_refuse(
@@ -396,7 +307,7 @@ static enum status describe_repair(struct move *m, struct screen *s)
     if (m->stay == m->users_n && m->left_out[0] != '\0') {
         return ctl_refuse(m->c, STATUS_CONFLICT, "%s", m->left_out);
     }
-    (void)show_ages(m, s);
+    show_ages(m, s);
     screen_set(s, "messages", json_count(m->messages));
     screen_set(s, "messages_missing", json_count(m->lacks));
     m->plan->needless = m->stay == m->users_n;
@@ -421,51 +332,17 @@ static enum status describe_repair(struct move *m, struct screen *s)
     return OK;
 }
 
-static enum status describe_move(struct move *m, struct screen *s)
-{
-    char span[SPAN_TEXT_SIZE];
-    uint64_t age_ms = show_ages(m, s);
-    screen_set(s, "to", json_text(m->to));
-    screen_set(s, "messages_missing", json_count_or_null(!m->old || m->lacks > 0, m->lacks));
-    m->plan->needless = m->users_n == 0;
-    if (m->plan->needless) {
-        screen_summary(s, "no user has the home %s, so there is nothing to move", m->store);
-        return OK;
-    }
-    screen_summary(s, "%s becomes the home of %s, and lacks %s of their messages%s%s%s", m->to,
-                   COUNT(m->users_n, "user", "users"), COUNT_IF_KNOWN(m->lacks, m->old),
-                   m->old ? "" : " as of ", m->old ? "" : span_format(age_ms, span),
-                   m->old ? "" : " ago");
-    screen_note(s, m->store == NULL
-                       ? "undo: the same command with the old home behind --to"
-                       : "undo: name these users, and the old home behind --to. With --store, the "
-                         "users that the new home has today would move, too");
-    if (m->c->arguments.options.old_host == NULL) {
-        screen_note(s,
-                    "first switch off the mail server of the old home, and say how: "
-                    "--old-host-is-off TEXT");
-    }
-    return OK;
-}
-
 /* store: may be NULL. */
-static enum status check_store(const struct move *m, const char *store)
+static enum status check_store(const struct repairs *m, const char *store)
 {
-    struct suggestion near;
-    if (store == NULL || store_sums_have(&m->ages.sums, store)) {
-        return OK;
-    }
-    suggestion_init(&near, store);
-    for (unsigned i = 0; i < m->ages.sums.n; i++) {
-        suggestion_offer(&near, m->ages.sums.of[i].store);
-    }
-    return ctl_refuse(m->c, STATUS_NOT_FOUND, "there is no mail store %s%s", store,
-                      suggestion_text(&near, "; clusterctl store list names them"));
+    return store == NULL || store_sums_have(&m->ages.sums, store)
+               ? OK
+               : store_sums_refuse(m->c, &m->ages.sums, "mail store", store);
 }
 
 static enum status make(struct plan *p, void *arg)
 {
-    struct move *m = arg;
+    struct repairs *m = arg;
     struct ctl *c = m->c;
     enum status s = store_ages_fetch(c, false, &m->ages);
     if (s == OK && m->repair == REPAIR_RESTORE && c->arguments.args_n == 1 &&
@@ -474,14 +351,11 @@ static enum status make(struct plan *p, void *arg)
     }
     s = s == OK ? check_store(m, m->store) : s;
     s = s == OK ? check_store(m, c->arguments.options.good) : s;
-    s = s == OK ? check_store(m, m->to) : s;
     m->plan = p;
     m->rows = json_array();
     screen_set(p->s, "users", m->rows);
-    plan_add_text(p, m->to != NULL ? m->to : p->name);
+    plan_add_text(p, p->name);
     plan_add_text(p, c->arguments.options.good != NULL ? c->arguments.options.good : "");
-    m->few = (m->store != NULL ? store_sums_of(&m->ages.sums, m->store).homes
-                               : c->arguments.args_n) <= USERS_SHOWN;
     for (unsigned i = 0; s == OK && m->store == NULL && i < c->arguments.args_n; i++) {
         struct subject u;
         if (i > 0) {
@@ -492,57 +366,28 @@ static enum status make(struct plan *p, void *arg)
         s = s == OK ? plan_subject(m, &u, NULL) : s;
     }
     if (s == OK && m->store != NULL) {
-        s = home_look_each(c, m->repair != REPAIR_NONE ? NULL : m->store, false, plan_subject, m);
+        s = home_look_each(c, NULL, false, plan_subject, m);
     }
     m->user = NULL;
-    return s != OK ? s : (m->repair != REPAIR_NONE ? describe_repair : describe_move)(m, p->s);
+    return s != OK ? s : describe_repair(m, p->s);
 }
 
 /* ---- the order ---- */
 
-static char *old_host(const struct ctl *c)
-{
-    const char *text = c->arguments.options.old_host;
-    return (char *)(uintptr_t)(text != NULL ? text : "");
-}
-
-static enum status submit_move(struct ctl *c, const Mq__LayoutShard *shard, void *arg)
-{
-    const struct move *m = arg;
-    Mq__HomeMove body = MQ__HOME_MOVE__INIT;
-    Mq__Command command = COMMAND_OF(HOME_MOVE, home_move, &body);
-    if (shard->shard >= SHARDS_MAX || m->shards[shard->shard].users == 0) {
-        return OK;
-    }
-    body.store = (char *)(uintptr_t)m->store;
-    body.to = (char *)(uintptr_t)m->to;
-    body.seen = m->shards[shard->shard].seen;
-    body.old_host = old_host(c);
-    body.reason = (char *)(uintptr_t)c->arguments.options.reason;
-    if (c->changed) {
-        ctl_progress(c);
-    }
-    enum status s = ctl_submit(c, NULL, shard->shard, &command);
-    c->changed = c->changed || s == OK;
-    return s;
-}
-
 /* The record must have the decisions of --good before a feed begins the repair. */
-static enum status submit_orders(struct move *m)
+static enum status submit_orders(struct repairs *m)
 {
     struct order *orders = (struct order *)m->orders.data;
     size_t n = m->orders.size / sizeof(*orders);
     Mq__HomeSet body = MQ__HOME_SET__INIT;
     Mq__Command command = COMMAND_OF(HOME_SET, home_set, &body);
     struct burst decisions = {.c = m->c};
-    struct burst b = {.c = m->c,
-                      .hint = m->repair != REPAIR_NONE ? BURST_HINT_ORDERED : BURST_NO_HINT};
+    struct burst b = {.c = m->c, .hint = BURST_HINT_ORDERED};
     for (size_t i = 0; decisions.status == OK && i < n; i++) {
         decisions.status = orders[i].disputes ? each_dispute(m, orders[i].user, &decisions) : OK;
     }
     b.status = burst_end(&decisions);
     body.repair = m->repair;
-    body.old_host = old_host(m->c);
     body.reason = (char *)(uintptr_t)m->c->arguments.options.reason;
     for (size_t i = 0; b.status == OK && i < n; i++) {
         body.user = orders[i].user;
@@ -556,23 +401,12 @@ static enum status submit_orders(struct move *m)
 
 static enum status apply(struct plan *p, void *arg)
 {
-    struct move *m = arg;
-    bool whole = m->repair == REPAIR_NONE && m->store != NULL;
-    if ((whole ? ctl_each_shard(m->c, submit_move, m) : submit_orders(m)) != OK) {
+    struct repairs *m = arg;
+    if (submit_orders(m) != OK) {
         return m->c->error.status;
     }
-    if (m->repair != REPAIR_NONE) {
-        repair_summary(m, "STARTED  ");
-        screen_note(p->s, "to see what is left: clusterctl copy status");
-    } else if (m->stay == m->users_n) {
-        screen_summary(p->s, "%s stays the home of %u users", m->to, m->users_n);
-    } else {
-        screen_summary(p->s,
-                       "%s is the next home of %s. It becomes their home when its feed is ready",
-                       m->to, COUNT(m->users_n, "user", "users"));
-        screen_note(p->s, "to see whether it is: clusterctl home list --store %s",
-                    text_word(m->to, "STORE"));
-    }
+    repair_summary(m, "STARTED  ");
+    screen_note(p->s, "to see what is left: clusterctl copy status");
     return OK;
 }
 
@@ -580,26 +414,13 @@ static enum status apply(struct plan *p, void *arg)
 
 static enum status run(struct ctl *c, enum repair repair, const char *store, const char *kind)
 {
-    struct move m = {.c = c, .repair = repair, .store = store, .to = c->arguments.options.to};
+    struct repairs m = {.c = c, .repair = repair, .store = store};
     m.stores = json_object();
     enum status s = plan_run(c, &(struct plan_ops){kind, make, apply}, &m);
     buffer_deinit(&m.orders);
     json_decref(m.stores);
     store_ages_free(&m.ages);
     return s;
-}
-
-enum status run_home_set(struct ctl *c)
-{
-    const char *store = c->arguments.options.store;
-    if (c->arguments.options.to == NULL) {
-        return ctl_refuse(c, STATUS_INVALID, "name the new home: --to STORE");
-    }
-    if ((c->arguments.args_n == 0) == (store == NULL)) {
-        return ctl_refuse(c, STATUS_INVALID,
-                          "name either users, or --store STORE for all of a store");
-    }
-    return run(c, REPAIR_NONE, store, "home_set");
 }
 
 enum status run_repair(struct ctl *c)

@@ -1,0 +1,82 @@
+/* Each line of `doveadm who -1` has user, service, pid and the address of the client. Dovecot 2.4
+ * also lists the sessions of its proxy, and adds their destination. */
+#include "mailhost/helper/drain.h"
+
+#include <search.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+struct session {
+    const char *user, *client;
+    bool delivers;
+};
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+static bool add_name(void **tree, const char *name)
+{
+    char *copy = strdup(name);
+    return copy != NULL && tsearch(copy, tree, by_name) != NULL;
+}
+
+/* false: this session cannot change mail for a client. */
+static bool parse(char *line, struct session *out)
+{
+    const char *field[5] = {"", "", "", "", ""};
+    for (unsigned i = 0; i < 5 && line != NULL; i++) {
+        field[i] = strsep(&line, "\t");
+    }
+    *out = (struct session){field[0], field[3], strcmp(field[1], "lmtp") == 0};
+    return out->delivers ||
+           (field[3][0] != '\0' && field[4][0] == '\0' && strcmp(field[1], "doveadm") != 0);
+}
+
+/* With the address of the client, a kick spares the deliveries and the feed's sessions. Dovecot 2.3
+ * needs -f for a process that also has other users; in 2.4 that option means something else. */
+static void start_kick(struct doveadm_server *s, const struct session *x, bool is_2_3)
+{
+    char said[256];
+    if (fork() == 0) {
+        _exit(!doveadm_server_spawn(
+            s, is_2_3 ? WORDS("kick", "-f", x->user, x->client) : WORDS("kick", x->user, x->client),
+            STDOUT_FILENO, said, sizeof(said)));
+    }
+}
+
+/* The process ends after this call, so nothing is freed. */
+bool drain_users(struct doveadm_server *s, FILE *users, FILE *out)
+{
+    char name[USER_NAME_MAX + 2];
+    void *wanted = NULL;
+    unsigned kicks = 0;
+    while (fgets(name, sizeof(name), users) != NULL) {
+        name[strcspn(name, "\n")] = '\0';
+        if (!add_name(&wanted, name)) {
+            return false;
+        }
+    }
+    if (!doveadm_server_spawn(s, WORDS("-f", "tab", "who", "-1"), STDOUT_FILENO, s->answer,
+                              sizeof(s->answer)) ||
+        strlen(s->answer) == ANSWER_MAX) {
+        return false;
+    }
+    char *rest = s->answer, *line = strsep(&rest, "\n");
+    bool is_2_3 = strstr(line, "\tproto\t") != NULL; /* the heading */
+    for (struct session x; (line = strsep(&rest, "\n")) != NULL;) {
+        if (!parse(line, &x) || tfind(x.user, &wanted, by_name) == NULL) {
+            continue;
+        }
+        fprintf(out, "%s\n", x.user);
+        if (!x.delivers && kicks++ < DRAIN_KICKS_MAX) {
+            start_kick(s, &x, is_2_3);
+        }
+    }
+    while (wait(NULL) > 0) {
+    }
+    return fflush(out) == 0;
+}

@@ -1,0 +1,76 @@
+"""A site burns in the mode `manual`. One command moves its users, and one brings them back."""
+import re
+import time
+
+import pytest
+
+from lib.cluster import THREE_NODES
+from lib.routing import answer_of_lmtp
+from lib.wait import eventually
+
+ANNA, BO = "anna@beijing.test", "bo@shanghai.test"
+pytestmark = pytest.mark.root
+
+
+@pytest.mark.seconds(160)
+def test_users_read_on_and_the_last_mail_comes_home_by_itself(sites, beijing, shanghai, cluster,
+                                                              ledger):
+    sites.start(ANNA, BO, postfix=True, delay_ms=15, nodes=THREE_NODES, mode="manual")
+    for site in sites:
+        cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}")
+    anna = ledger.client(ANNA)
+    anna.appends(at=shanghai, count=3)
+    sites.wait_until_read_back(ANNA)
+    failover = "failover beijing --old-host-is-off burnt"
+    assert "still serves its users" in cluster.screen(f"{failover} --confirm beijing --reason test")
+
+    beijing.feed.freeze()
+    stranded = anna.appends(at=beijing, count=2)
+    anna.reads(at=beijing)
+    beijing.burn()
+    assert answer_of_lmtp(ANNA, shanghai) == 451
+    anna.gets_mail(at=shanghai)  # it waits in the queue
+    eventually(lambda: "use clusterctl failover" in cluster.screen("switchover beijing --plan"))
+    assert "--old-host-is-off" in cluster.screen("failover beijing --confirm beijing --reason test")
+    end = eventually(lambda: cluster.screen(f"{failover} --confirm beijing --reason test", code=0))
+    eventually(lambda: ledger.lost(shanghai), equals=[(ANNA, id) for id in sorted(stranded)])
+
+    # The old host needs no Dovecot to get its map.
+    for node in cluster.nodes_at("beijing"):
+        node.start()
+    beijing.feed.start()
+    eventually(lambda: f"{ANNA}:::::::noauthenticate mailquorum=shanghai" in "".join(
+        (beijing.dovecot.dir / "map" / name).read_text() for name in ("homes", "moves")))
+    beijing.dovecot.start()
+    anna.appends(at=beijing)
+    eventually(lambda: ledger.lost(beijing), equals=[], seconds=200)
+
+    cluster.change(re.search(r"clusterctl (failback \S+)", end)[1], confirm="beijing")
+    assert [cluster.home_of(user) for user in (ANNA, BO)] == ["beijing", "shanghai"]
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    assert ledger.doubled(shanghai) == ledger.reused_numbers() == []
+    assert {id for _, id in ledger.renumbered()} == set(stranded)
+
+
+@pytest.mark.seconds(100)
+def test_mail_that_goes_round_the_map_is_red_and_comes_home(sites, beijing, shanghai, cluster,
+                                                            ledger):
+    sites.start(ANNA, nodes=THREE_NODES, mode="manual")
+    anna = ledger.client(ANNA)
+    anna.appends(at=beijing)
+    sites.wait_until_read_back(ANNA)
+
+    # Dovecot in Shanghai follows a wrong map for a while.
+    def serves_anna():
+        moves = shanghai.dovecot.dir / "map/moves"
+        moves.write_text(f"{ANNA}:::::::noauthenticate mailquorum=shanghai\n")
+        anna.gets_mail_by_lmtp(at=shanghai)
+        time.sleep(1)
+        return cluster.findings()["MQ-ROUTE-SPLIT"]
+
+    finding = eventually(serves_anna)
+    assert finding["severity"] == "red" and ANNA in finding["text"]
+    shanghai.feed.stop()
+    shanghai.feed.start()
+    eventually(lambda: ledger.lost(beijing), equals=[], seconds=200)
+    assert ledger.doubled(beijing) == []
