@@ -425,6 +425,8 @@ static void on_stranded(struct stranded *x, enum status status)
                      status != OK ? "a mailbox could not be compared"
                                   : "the seed has newer mail than the home has reported; if this "
                                     "stays, run clusterctl repair");
+    } else if (x->unreported && uuid_equal(&x->q.source, &x->q.mailbox) && !s->scan.unusable) {
+        session_over(s, MAIL_END_FAILED, "the copy has not reported its last changes yet");
     } else if (s->state == GATE_SWAPS) {
         swap(s, x);
     } else {
@@ -467,6 +469,7 @@ static void compare(struct gate_session *s, bool staged)
                       .staged = staged ? m->staged : (struct uuid){{0}},
                       .below_uid = s->scan.discards ? s->scan.reported_uidnext : UINT32_MAX,
                       .copy_uidnext = s->scan.copy_uidnext,
+                      .copy_unread = s->scan.copy_unread,
                       .ordered_ms = s->repair.ordered_ms,
                       .gained_ms = s->repair.gained_ms,
                       .deleted_ms = s->repair.undelete.since_ms});

@@ -152,6 +152,7 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
         memcpy(s->mailbox.staged.bytes + STAGED_SHARED_BYTES, &order, sizeof(order));
         s->reported_uidnext = home == NULL || home->in_progress ? 0 : home->uidnext;
         s->copy_uidnext = copy == NULL || copy->in_progress ? 0 : copy->uidnext;
+        s->copy_unread = copy != NULL && copy->unread_uid != 0;
         s->copy_holds = copy == NULL || m->held_messages == 0
                             ? 0
                             : copy->messages + copy->deleted + copy->diverged;

@@ -62,6 +62,7 @@ struct repair_scan {
     struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */
     uint32_t reported_uidnext;    /* the record has all that the home has there below it */
     uint32_t copy_uidnext;        /* the same for the copy */
+    bool copy_unread;             /* it has not read back all of that */
     uint64_t copy_holds;          /* with held messages: how many messages the record has there */
     bool discards;                /* it is an image of the home, and has taken no mail of its own */
     bool unusable;                /* the copy must start this mailbox again in any case */

@@ -21,6 +21,10 @@ static void next_step(struct stranded *s, enum status status);
 #define FACT_GONE    (UINT64_C(8) << 32)
 #define FACT_DAMAGED (UINT64_C(9) << 32)  /* at home, and it is sound in the copy */
 #define FACT_SOLE    (UINT64_C(10) << 32) /* only the copy has it. value: what it has read */
+#define FACT_SHAPE   (UINT64_C(11) << 32) /* of such a message. value: shape_of() it */
+/* Facts about two numbers. */
+#define FACT_GAP    (UINT64_C(12) << 32) /* shape, and text or 0; value: its UID at home */
+#define FACT_STAGED (UINT64_C(13) << 32) /* a UID, and 0 */
 
 struct fact {
     uint8_t hash[12]; /* of the GUID and the kind */
@@ -42,6 +46,14 @@ static void know(struct stranded *s, struct bytes guid, uint64_t kind, uint32_t 
     struct fact fact = {.value = value};
     memcpy(fact.hash, hash.bytes, sizeof(fact.hash));
     s->failed = s->failed != OK ? s->failed : buffer_append(&s->known, &fact, sizeof(fact));
+}
+
+#define NUMBERS(a, b) ((struct bytes){(const uint8_t *)(uint32_t[]){a, b}, 2 * sizeof(uint32_t)})
+
+static uint32_t shape_of(const Mq__Message *m)
+{
+    return (uint32_t)XXH3_64bits_withSeed(&m->size, sizeof(m->size), (uint64_t)m->internal_date) |
+           1;
 }
 
 /* knows() returns the lowest value of a fact, and so that of the highest UID. */
@@ -79,7 +91,15 @@ static void take_live_row(struct stranded *s, const Mq__MessageRow *m, struct by
     bool home_damaged = user_record_damaged(m, s->q.home) && !m->disputed;
     bool copy_damaged = !at_home && user_record_damaged(m, here) && !m->disputed;
     bool copy = user_record_has(m, here) && !copy_damaged, sound = home && !home_damaged;
-    s->gap |= sound && !copy && uid < s->q.copy_uidnext;
+    if (sound && !copy && uid < s->q.copy_uidnext) {
+        s->gap = true;
+        know(s, NUMBERS(shape_of(m->message), 0), FACT_GAP, uid);
+        know(s, NUMBERS(shape_of(m->message), text), FACT_GAP, uid);
+    }
+    if (copy && !home) {
+        know(s, guid, FACT_SHAPE + uid, shape_of(m->message));
+    }
+    s->recorded += copy && uid < s->q.copy_uidnext;
     if (!swaps && (copy_damaged || sound)) {
         know(s, guid, FACT_AT_HOME, 1);
     }
@@ -171,6 +191,18 @@ static bool is_deleted(const struct stranded *s, struct bytes guid)
     return deleted != 0 && (lacks == 0 || deleted < lacks);
 }
 
+/* A Maildir keeps the GUIDs of copied mail in its list of UIDs. If a Dovecot that has opened the
+ * INBOX before a swap writes this list, the same files get new UIDs and GUIDs. Such a message is
+ * the twin of one that the copy seems to lack: it has the same date, size and text. */
+static bool has_twin(struct stranded *s, uint32_t uid, struct bytes guid)
+{
+    uint32_t shape = knows(s, guid, FACT_SHAPE + uid), text = knows(s, guid, FACT_SOLE + uid);
+    uint32_t twin = shape == 0 ? 0 : knows(s, NUMBERS(shape, text), FACT_GAP);
+    s->unreported |= twin != 0 && text == 0 && s->q.copy_unread;
+    return twin != 0 && text != 0 &&
+           (uuid_zero(&s->q.staged) || knows(s, NUMBERS(twin, 0), FACT_STAGED));
+}
+
 static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
 {
     bool at_copy = !uuid_zero(&s->q.source);
@@ -179,6 +211,12 @@ static void look_for(struct stranded *s, uint32_t uid, struct bytes guid)
         (deleted || knows(s, guid, FACT_AT_HOME) || (at_copy && knows(s, guid, FACT_GONE + uid))) &&
         !knows(s, guid, FACT_DAMAGED + uid);
     struct uuid hash = hash_of(guid, 0);
+    known = known || has_twin(s, uid, guid);
+    if (uid < s->q.copy_uidnext) {
+        s->recorded -= s->recorded > 0;
+    } else {
+        s->unreported |= !known && s->recorded > 0; /* these may be the lost ones */
+    }
     if (uid >= s->q.below_uid && !known) {
         s->unsure = true;
         return;
@@ -219,6 +257,9 @@ static enum status on_message(struct message_list *l, uint32_t uid, struct bytes
     } else if (!damaged) {
         know(s, guid, FACT_AT_HOME, 1);
         know(s, guid, FACT_LISTED, 1);
+        if (s->gap) {
+            know(s, NUMBERS(uid, 0), FACT_STAGED, 1);
+        }
     }
     return s->failed;
 }
@@ -283,8 +324,8 @@ void stranded_find(struct stranded *s, const struct stranded_question *q)
 {
     s->step = STRANDED_RECORD;
     s->q = *q;
-    s->highest_uid = s->compared = s->damage_n = 0;
-    s->gap = s->unsure = s->moved = s->surplus_waits = false;
+    s->highest_uid = s->compared = s->damage_n = s->recorded = 0;
+    s->gap = s->unsure = s->unreported = s->moved = s->surplus_waits = false;
     s->failed = OK;
     memset(&s->uids, 0, sizeof(s->uids));
     memset(&s->surplus, 0, sizeof(s->surplus));

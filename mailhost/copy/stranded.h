@@ -39,6 +39,7 @@ struct stranded_question {
     struct uuid staged;      /* not zero: this folder counts in place of what the home has */
     uint32_t below_uid;      /* later messages are left out */
     uint32_t copy_uidnext;   /* as the record has it; for `gap` */
+    bool copy_unread;        /* the copy still reads new messages of this mailbox back */
     uint64_t ordered_ms;     /* of the repair */
     uint64_t gained_ms;      /* not `staged`, and lost at home since then: it may have moved */
     uint64_t deleted_ms;     /* not 0: what the home has deleted since then is stranded, too */
@@ -63,6 +64,7 @@ struct stranded {
     uint32_t highest_uid;   /* of all that were compared; 0: there were none */
     uint32_t compared;      /* how many these are */
     bool unsure;            /* a message that the home may lack was left out */
+    bool unreported;        /* the answer must wait until the copy has reported and read more */
     bool moved;             /* a message may have moved to where the copy lacks it */
     bool surplus_waits;     /* such a message was left out of `surplus` */
     /* A message of the home is damaged in the copy. Or the copy lacks it, and has given out its UID
@@ -72,7 +74,8 @@ struct stranded {
     enum stranded_step step;
     enum status failed; /* while the record was read */
     struct stranded_question q;
-    struct buffer known;                         /* facts, sorted for the last step */
+    uint32_t recorded;   /* messages of the copy in the record, less those that it has listed */
+    struct buffer known; /* facts, sorted for the last step */
     struct stranded_damage damage[STRANDED_MAX]; /* at home */
     uint32_t damage_n;
     struct user_record record;

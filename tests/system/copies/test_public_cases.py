@@ -262,6 +262,28 @@ def test_damaged_maildirs_are_repaired_also_over_quota(sites, beijing, shanghai,
         assert [site.dovecot.number(user, "messages") for user in users] == [5, 5, 5, 6]
 
 
+@pytest.mark.seconds(40)
+def test_mail_that_has_new_guids_at_the_copy_is_not_doubled(sites, beijing, shanghai, cluster,
+                                                            ledger):
+    """A Dovecot that has opened the INBOX before a swap does this to the list of UIDs."""
+    ledger.client(ANNA).gets_files(at=beijing, count=5)
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES)
+    sites.wait_until_read_back(ANNA)
+    beijing.feed.freeze()
+    maildir = shanghai.dovecot.home(ANNA) / "Maildir"
+    head = (maildir / "dovecot-uidlist").read_text().splitlines()[0]
+    (maildir / "dovecot-uidlist").write_text(re.sub(r" N\d+", " N6", head) + "\n")
+    for directory in ("new", "cur"):
+        (maildir / directory).touch()
+    eventually(lambda: shanghai.dovecot.number(ANNA, "uidnext"), equals=11)
+
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    beijing.feed.thaw()
+    eventually(lambda: cluster.ask("copy status")["repairs"], equals=[], seconds=120)
+    sites.wait_until_equal(ANNA)
+    assert ledger.lost(beijing) == ledger.doubled(beijing) == []
+
+
 @pytest.mark.seconds(25)
 def test_a_missing_attachment_stops_no_other_mail(sites, beijing, shanghai, cluster):
     def save(subject, kind):
