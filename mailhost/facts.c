@@ -148,6 +148,11 @@ void facts_look(struct facts *f, struct roster *roster, uint32_t sweep)
     if (f->step != FACTS_IDLE || f->stopping) {
         return; /* the last look still waits for Dovecot */
     }
+    if (f->known.version != 0 && f->keeps && f->config->copies[COPY_PARTNER].store[0] != '\0' &&
+        uv_now(f->loop) < f->looked_ms + FACTS_REST_MS) {
+        return;
+    }
+    f->looked_ms = uv_now(f->loop);
     memset(&f->settings, 0, sizeof(f->settings));
     f->settings.copied = &f->config->copy_namespaces;
     f->settings_hash = HASH_START;

@@ -1,6 +1,7 @@
 /* What Dovecot of this host is like, for `clusterctl copy check` (proto/store_facts.h). A handle.
  *
- *   facts_look   after each complete sweep, which has named the users
+ *   facts_look   after each complete sweep, which has named the users. With a partner it rests
+ *                for FACTS_REST_MS, because it costs a third of a small store's sweep
  *   SETTINGS     `doveadm config -n`: version, plugins, namespaces, quota (dovecot_settings.h)
  *   PATH         where Dovecot keeps the mail of one user
  *   SPACE        what is free there
@@ -17,6 +18,7 @@
 #include "mailhost/mailbox/roster.h"
 #include "mailhost/process/child.h"
 
+#define FACTS_REST_MS  5000u
 #define FACTS_LINE_MAX 1024u /* what is longer is cut: none of our settings is */
 
 /* The feed sees no key of Dovecot, and so no change of one. So the probe message is repeated. */
@@ -56,7 +58,7 @@ struct facts {
     enum facts_step step;
     struct child child;
     struct dovecot_settings settings; /* being read */
-    uint64_t settings_hash;
+    uint64_t settings_hash, looked_ms;
     struct facts_probe probe;
     struct facts_disk disks[FACTS_DISKS];
     const char *user; /* whose mail shows the volume; borrowed from the roster */
