@@ -175,6 +175,9 @@ static ProtobufCMessage *source_clone(struct source *s, const ProtobufCMessage *
     uint8_t *c = source_alloc(s, d->sizeof_message);
     memcpy(c, m, d->sizeof_message);
     void *at = c + d->fields[0].offset;
+    if (d->fields[0].label == PROTOBUF_C_LABEL_REPEATED) {
+        return (ProtobufCMessage *)(void *)c;
+    }
     if (d->fields[0].type == PROTOBUF_C_TYPE_UINT32) {
         *(uint32_t *)at += i;
     } else if (d->fields[0].type == PROTOBUF_C_TYPE_STRING) {

@@ -43,8 +43,10 @@ all='
     ! running || fail "a daemon was started"
     [[ $(readlink /usr/sbin/policy-rc.d) == mine ]] || fail "the policy-rc.d of this machine was not put back"
     [[ ! -e /etc/postfix/main.cf ]] || fail "postfix was configured"
-    ! ls /etc/rc[2345].d/ | grep -E "^S..(dovecot|postfix|slapd|haproxy)" || fail "a service would start at boot"
-    ! systemctl is-enabled {dovecot,postfix,slapd,haproxy}.service 2>/dev/null | grep -x enabled || fail "enabled at boot"
+    ! ls /etc/rc[2345].d/ | grep -E "^S..(dovecot|postfix|slapd|haproxy)" ||
+        fail "a service would start at boot"
+    ! systemctl is-enabled {dovecot,postfix,slapd,haproxy}.service 2>/dev/null | grep -x enabled ||
+        fail "enabled at boot"
     apt_unchanged || fail "apt was changed"
     SECONDS=0; su -s /bin/bash nobody -c "tools/install-deps.sh all" || fail "the second run, not root"
     [[ $SECONDS -le 3 ]] || fail "the second run took $SECONDS s"

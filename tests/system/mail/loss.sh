@@ -196,11 +196,14 @@ until_ok 20 "the home of anna" home_is beijing-store ''
 lacks() { ctl_json home show anna | jq -e '.data.stores[] | select(.store == "shanghai-store") | .messages_missing == 3 and .missing_since != null'; }
 until_ok 20 "what the copy of anna lacks" lacks
 jq -e '.data.copies_behind_seconds > 0' "$D/report.json" >/dev/null || bad "since when copies lack messages"
-cluster_ctl failover anna --to shanghai-store --confirm anna --reason test >"$D/said" 2>&1 && bad "two homes that take mail"
+cluster_ctl failover anna --to shanghai-store --confirm anna --reason test >"$D/said" 2>&1 &&
+    bad "two homes that take mail"
 kill -STOP "${feed[shanghai]}" # or it would carry the plan out
-cluster_ctl failover anna --to shanghai-store --confirm anna --reason test --old-host-is-off test --no-wait >"$D/said" 2>&1 || bad "failover"
+cluster_ctl failover anna --to shanghai-store --confirm anna --reason test --old-host-is-off test \
+    --no-wait >"$D/said" 2>&1 || bad "failover"
 until_ok 20 "the next home" home_is beijing-store shanghai-store
-cluster_ctl failover anna --to beijing-store --confirm anna --reason test >"$D/said" 2>&1 || bad "failover back"
+cluster_ctl failover anna --to beijing-store --confirm anna --reason test >"$D/said" 2>&1 ||
+    bad "failover back"
 until_ok 20 "the plan is taken back" home_is beijing-store ''
 kill -CONT "${feed[shanghai]}"
 ok "anna's home is where she was reported first; another one is planned, and the plan is taken back"
