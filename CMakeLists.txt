@@ -186,6 +186,7 @@ mq_room(mq_ctl PATTERNS ctl/*.c ctl/*/*.c
 set(node_libs mq_node mq_storage mq_raft mq_net mq_proto mq_generated mq_base)
 mq_program(mailquorumd node/mailquorumd_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS ${node_libs})
 mq_program(mailfeed mailhost/mailfeed_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS mq_mailhost)
+mq_program(mailguard mailhost/mailguard_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS mq_mailhost)
 mq_program(clusterctl ctl/clusterctl_main.c INTO ${CMAKE_INSTALL_BINDIR}
            LINKS mq_ctl mq_proto mq_generated mq_base)
 mq_program(mq-replay node/mq_replay_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS ${node_libs})
@@ -205,12 +206,13 @@ if(NOT MQ_FUZZ AND TARGET clusterctl AND TARGET mailquorumd AND TARGET mailfeed)
     COMMAND mailquorumd --man-config > ${man}/mailquorumd.conf.5
     COMMAND mailfeed --man > ${man}/mailfeed.8
     COMMAND mailfeed --man-config > ${man}/mailfeed.conf.5
+    COMMAND mailguard --man > ${man}/mailguard.8
     COMMAND awk -v version=${PROJECT_VERSION} -f ${messages_man} ${PROJECT_SOURCE_DIR}/docs/messages.md
             > ${man}/mailquorum-messages.7
     COMMAND clusterctl completion bash > ${completion}/clusterctl
     COMMAND clusterctl completion zsh > ${completion}/_clusterctl
     COMMAND ${CMAKE_COMMAND} -E touch ${man}/stamp
-    DEPENDS clusterctl mailquorumd mailfeed ${messages_man} ${PROJECT_SOURCE_DIR}/docs/messages.md
+    DEPENDS clusterctl mailquorumd mailfeed mailguard ${messages_man} ${PROJECT_SOURCE_DIR}/docs/messages.md
     COMMENT "manual pages and completion"
     VERBATIM)
   add_custom_target(pages ALL DEPENDS ${man}/stamp)

@@ -24,6 +24,11 @@ static uint64_t system_wall_ms(struct clock *c)
 
 struct clock clock_system = {system_monotonic_ms, system_wall_ms};
 
+uint64_t clock_boot_ms(void)
+{
+    return read_ms(CLOCK_BOOTTIME);
+}
+
 uint64_t clock_monotonic_us(void)
 {
     struct timespec t;

@@ -23,6 +23,8 @@ static inline uint64_t clock_wall_ms(struct clock *c)
 {
     return c->wall_ms(c);
 }
+/* CLOCK_BOOTTIME, for leases: it goes on while the machine is suspended. */
+uint64_t clock_boot_ms(void);
 /* For measuring durations in statistics only. */
 uint64_t clock_monotonic_us(void);
 

@@ -55,11 +55,26 @@ const struct cluster_setting cluster_setting_rows[] = {
      "status turns yellow when mail waits longer, and red when a home is silent longer. The "
      "copying does not change",
      false},
-    {SETTING_CHOICE("failover", "mode", S, mode, "observe", "observe|manual",
+    {SETTING_CHOICE("failover", "mode", S, mode, "observe", "observe|manual|auto",
                     "observe: mail is recorded and copied. manual: the mail hosts also send each "
-                    "login and each delivery to the user's home"),
+                    "login and each delivery to the user's home. auto: they also fence a lost "
+                    "host, and move its users"),
      "the mail hosts follow within seconds. With observe, each host serves whoever comes: send "
-     "users and their mail to their homes yourself",
+     "users and their mail to their homes yourself. With auto, a host that hears neither the "
+     "cluster nor its partner stops its Dovecot",
+     false},
+    {SETTING_BOOLEAN(
+         "failover", "paused", S, paused, "no",
+         "in the mode auto, fence no host and move no user; clusterctl pause and resume write it"),
+     "the mail hosts follow within seconds. A takeover that has begun to move users goes on",
+     false},
+    {SETTING_DURATION(
+         "failover", "max_lag", S, lag_max_ms, "1m", 1000, 365ull * 86400000,
+         "a user does not move by itself if the copy was further behind when the home failed"),
+     "such a user has no mail until you run clusterctl failover, or the home is back", false},
+    {SETTING_DURATION("failover", "interval_min", S, interval_min_ms, "60m", 0, 365ull * 86400000,
+                      "least time between two automatic failovers of a pair of stores"),
+     "for so long after a failover these two hosts are not fenced, and their users do not move",
      false},
     {SETTING_INTEGER("cluster", "feature_level", S, feature_level, "1", 1, 1000,
                      "features that the cluster uses; raise it after an upgrade"),

@@ -9,9 +9,12 @@
 #include "base/identity.h"
 #include "base/settings.h"
 
-#define CLUSTER_SETTING_KEY_MAX 64
-#define COPY_OFF                "off"
-#define COPY_DELAY_MAX_MS       60000u /* the default of copy.delay_max */
+#define CLUSTER_SETTING_KEY_MAX  64
+#define COPY_OFF                 "off"
+#define PAIR_SETTING             "failover.pair." /* and a number: node/failover/pairs.h */
+#define FAILOVER_LAG_MAX_MS      60000u /* the defaults of failover.max_lag and interval_min */
+#define FAILOVER_INTERVAL_MIN_MS 3600000u
+#define COPY_DELAY_MAX_MS        60000u /* the default of copy.delay_max */
 
 /* A store copies the mail of its users to its partner, and perhaps also to a store at a third site.
  * These stores may copy their mail to it. */
@@ -23,11 +26,11 @@ struct copy_target {
 };
 
 struct cluster_settings {
-    bool preference, unprotected_writes;
+    bool preference, unprotected_writes, paused;
     uint64_t checkpoint_bytes, checkpoint_interval_ms;
     uint64_t client_bytes_max, client_requests_max, node_bytes_max, node_requests_max;
     uint64_t feature_level;
-    uint64_t delay_max_ms;
+    uint64_t delay_max_ms, lag_max_ms, interval_min_ms;
     int mode;                        /* enum failover_mode of proto/states.h, less MODE_OBSERVE */
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;     /* STORE=TARGETS, or STORE=off */

@@ -79,9 +79,9 @@ const size_t nouns_n = sizeof(nouns) / sizeof(nouns[0]);
 const struct group daily[] = {
     {"look",
      {"status", "user show", "copy status", "lag", "explain", "events", "report lost-site"}},
-    {"move users", {"switchover", "failover", "failback"}},
-    {"get mail back", {"held list", "held release", "undelete", "repair"}},
-    {"set up", {"init", "join", "copy check", "copy pair", "member replace", "config set"}},
+    {"move users", {"switchover", "failover", "failback", "pause", "resume"}},
+    {"get mail back", {"held list", "undelete", "repair"}},
+    {"set up", {"init", "join", "copy pair", "member replace", "config set"}},
 };
 const size_t daily_n = sizeof(daily) / sizeof(daily[0]);
 
@@ -146,14 +146,18 @@ const struct command commands[] = {
                   {"lag --eta", "which replica will be too far behind, and when"}},
      .run = run_lag},
     {.words = "explain",
-     .summary = "why a node leads a shard, and which others could",
-     .text = "Shows since when and why the shard has its leader. Then it lists every candidate, "
+     .summary = "why users move by themselves or not, or why a node leads",
+     .text = "Shows each pair of mail stores, with every condition of an automatic failover and "
+             "whether it holds.\n\n"
+             "With a shard it shows since when and why the shard has its leader. Then it lists "
+             "every candidate, "
              "with every condition and whether it holds. If the shard prefers another site, it "
              "says why no node there leads. The cluster uses the same conditions when it moves a "
              "shard by itself.",
-     .args = "SHARD",
+     .args = "[SHARD]",
      .marks = VIEW | TABLE,
-     .examples = {{"explain mail-beijing", "who leads it, why, and who else could"}},
+     .examples = {{"explain", "would users move if a site were lost?"},
+                  {"explain mail-beijing", "who leads it, why, and who else could"}},
      .run = run_explain},
     {.words = "events",
      .summary = "what happened lately on all nodes, in order of time",
@@ -561,6 +565,21 @@ const struct command commands[] = {
      .examples = {{"failback beijing --plan", "who would go home"},
                   {"failback beijing --confirm beijing --reason REBUILT", "move them"}},
      .run = run_failback},
+    {.words = "pause",
+     .summary = "fence no host and move no user by itself, for a time of work",
+     .text =
+         "In the mode auto, both hosts of each pair are disarmed within seconds. Mail then goes on "
+         "without any program of Mailquorum, as in the mode manual. Status is yellow until "
+         "clusterctl resume.",
+     .marks = LEADER,
+     .examples = {{"pause --reason NETWORK", "before work on the links"}},
+     .run = run_pause},
+    {.words = "resume",
+     .summary = "end a pause of the automatic failover",
+     .text = "The hosts are armed again when both are well. clusterctl explain shows that.",
+     .marks = LEADER,
+     .examples = {{"resume", "the work is done"}},
+     .run = run_resume},
     {.words = "copy check",
      .summary = "what would be lost if one mail store were a copy of the other",
      .text = "Compares the Dovecots of two mail stores, before you switch copying on and after you "

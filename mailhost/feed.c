@@ -408,11 +408,17 @@ static enum turn_lane next_lane(const struct feed *f)
     return turn_next(&t);
 }
 
+/* A visit costs more than a takeover. So users who have no mail go first. */
+static bool yields_to_takeovers(const struct feed *f)
+{
+    return f->running > 0 && f->takeover.waiting_n >= TAKEOVER_LANES;
+}
+
 static void run_visits(struct feed *f)
 {
     enum turn_lane lane;
-    while (f->state == FEED_RUNS && uplink_ready(&f->uplink) && dovecot_may_ask(f) &&
-           feed_copy_resumed(f) && (lane = next_lane(f)) != TURN_NOBODY) {
+    while (f->state == FEED_RUNS && !yields_to_takeovers(f) && uplink_ready(&f->uplink) &&
+           dovecot_may_ask(f) && feed_copy_resumed(f) && (lane = next_lane(f)) != TURN_NOBODY) {
         run_visit(f, lane);
     }
 }
@@ -425,9 +431,9 @@ void feed_notify_text(const struct feed *f, char out[FEED_NOTIFY_TEXT_MAX])
     if (f->state != FEED_RUNS) {
         snprintf(out, FEED_NOTIFY_TEXT_MAX, "stopping: %u visits under way", f->running);
     } else if (!uplink_ready(&f->uplink)) {
-        text_format(out, FEED_NOTIFY_TEXT_MAX,
-                    "no node answers, mail is not affected; trying %s%s%s", uplink_node(&f->uplink),
-                    f->uplink.why[0] != '\0' ? ": " : "", f->uplink.why);
+        text_format(out, FEED_NOTIFY_TEXT_MAX, "no node answers%s; trying %s%s%s",
+                    f->homes.mode == MODE_AUTO ? "" : ", mail is not affected",
+                    uplink_node(&f->uplink), f->uplink.why[0] != '\0' ? ": " : "", f->uplink.why);
     } else {
         snprintf(out, FEED_NOTIFY_TEXT_MAX,
                  "reporting to %s: %s, %llu waiting, %llu without a shard, %s",
@@ -472,6 +478,7 @@ static void on_tick(void *arg, uint64_t monotonic_ms)
         feed_sweep_now(f);
     }
     feed_copy_tick(f);
+    next_stop_step(f);
     run_visits(f);
     if (f->once && f->state == FEED_RUNS) {
         maybe_finished(f); /* the queues may have been the last */
@@ -514,6 +521,7 @@ static void after_sweep(struct feed *f, enum status status, uint64_t took_ms)
                       &(struct problem_facts){.cause = f->sweep.cause, .numbers = {status}});
     }
     if (f->sweep.answered && status != STATUS_UNREACHABLE) {
+        f->lease.host.answers_ms = uv_now(f->loop) - took_ms;
         dovecot_answers(f, true);
     }
     if (refused > 0) {
@@ -798,8 +806,9 @@ static void release_one(void *arg, struct feed_user *u)
 
 static void next_stop_step(struct feed *f)
 {
-    if (f->state != FEED_STOPPING || f->running > 0 || f->sweep.step != SWEEP_IDLE ||
-        hinted_looks(&f->hinted) || f->queues.state != QUEUE_SET_OFF) {
+    if (f->state != FEED_STOPPING || !lease_stop(&f->lease) || f->running > 0 ||
+        f->sweep.step != SWEEP_IDLE || hinted_looks(&f->hinted) ||
+        f->queues.state != QUEUE_SET_OFF) {
         return;
     }
     f->state = FEED_RELEASING;

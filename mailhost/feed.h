@@ -22,6 +22,7 @@
 #include "mailhost/facts.h"
 #include "mailhost/feed_status.h"
 #include "mailhost/handover.h"
+#include "mailhost/lease/lease.h"
 #include "mailhost/mailbox/former.h"
 #include "mailhost/mailbox/hinted.h"
 #include "mailhost/dovecot/hints.h"
@@ -97,6 +98,7 @@ struct feed {
     struct gate gate;
     struct readback readback;
     struct routes routes;
+    struct lease lease;
     struct takeover takeover;
     struct handover handover;
     struct feed_counters counters;

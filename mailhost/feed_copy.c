@@ -464,6 +464,33 @@ static void start_moves(struct feed *f)
                                     .arg = f};
 }
 
+/* ---- the lease ---- */
+
+static bool promises(struct gate *g, const char *to)
+{
+    return lease_promises(&((struct feed *)g->arg)->lease, to);
+}
+
+static void start_lease(struct feed *f)
+{
+    f->lease = (struct lease){.config = &f->config,
+                              .homes = &f->homes,
+                              .problems = &f->problems,
+                              .promise = {.loop = f->connections, .tls = &f->tls}};
+    lease_start(&f->lease);
+}
+
+static void tick_lease(struct feed *f)
+{
+    struct lease *l = &f->lease;
+    l->host.routes = routes_ready(&f->routes);
+    l->host.denies = routes_can_deny(&f->routes);
+    l->host.mapped = l->state.place.lost && l->state.place.stage == PAIR_MOVED &&
+                     l->seen_loop_ms != 0 && routes_written(&f->routes, l->seen_loop_ms);
+    l->host.sick = problem_find(&f->problems, PROBLEM_DOVECOT, "") != NULL;
+    lease_tick(l);
+}
+
 /* ---- the partner ---- */
 
 static bool has_changed(const struct feed *f, unsigned to)
@@ -603,12 +630,15 @@ void feed_copy_start(struct feed *f)
     f->gate.refilled = on_refilled;
     f->gate.reported = is_reported;
     f->gate.arg = f->readback.arg = f;
+    f->gate.promises = promises;
     start_moves(f);
+    start_lease(f);
     if (f->once || !f->config.dovecot) {
         return;
     }
     f->status.throttle = &f->copiers[COPY_PARTNER].throttle;
     f->status.routes = &f->routes;
+    f->status.lease = &f->lease;
     f->status.settings = on_settings;
     f->status.settings_version = f->homes.partner_version;
     follow_partner(f, f->homes.partner);
@@ -652,8 +682,9 @@ void feed_copy_tick(struct feed *f)
         handover_tick(&f->handover);
     }
     routes_tick(&f->routes);
+    tick_lease(f);
     for (unsigned to = 0; to < COPIES; to++) {
-        f->copiers[to].orders_repairs = f->homes.mode == MODE_MANUAL;
+        f->copiers[to].orders_repairs = f->homes.mode >= MODE_MANUAL;
     }
     gate_tick(&f->gate);
     readback_tick(&f->readback);
@@ -671,6 +702,7 @@ void feed_copy_stop(struct feed *f)
     }
     takeover_stop(&f->takeover);
     routes_stop(&f->routes);
+    lease_close(&f->lease);
     copier_stop(&f->copiers[COPY_PARTNER]);
     copier_stop(&f->copiers[COPY_THIRD]);
     gate_stop(&f->gate);

@@ -92,7 +92,8 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.copy_to = (char *)c->copies[COPY_PARTNER].store;
     m.copy_bytes_per_s = s->throttle != NULL ? throttle_rate(s->throttle, n.now_ms) : 0;
     m.copy_port = c->copy_port;
-    m.mode = s->routes != NULL ? s->routes->mode : MODE_UNKNOWN;
+    m.mode = s->routes != NULL ? s->routes->homes->mode : MODE_UNKNOWN;
+    m.can_fence = s->lease != NULL && lease_can_fence(s->lease);
     m.can_route = s->routes != NULL && routes_ready(s->routes);
     m.inboxes_replaced = n.inboxes_replaced;
     store_facts_encode(s->facts, &facts);

@@ -4,6 +4,7 @@
 #ifndef MQ_MAILHOST_FEED_STATUS_H
 #define MQ_MAILHOST_FEED_STATUS_H
 
+#include "mailhost/lease/lease.h"
 #include "mailhost/mailbox/visit.h"
 #include "mailhost/routes.h"
 #include "proto/store_facts.h"
@@ -16,8 +17,9 @@ struct feed_status {
     const struct visit_world *world; /* borrowed, as the next two */
     struct roster *roster;
     const struct store_facts *facts; /* version 0: not known */
-    const struct throttle *throttle; /* of the partner. NULL, as the next two: no copying */
+    const struct throttle *throttle; /* of the partner. NULL, as the next three: no copying */
     const struct routes *routes;
+    const struct lease *lease;
     void (*settings)(void *arg, const Mq__FeedAnswer *a); /* arg is that of the world */
     void (*revoked)(void *arg, const Mq__FeedAnswer *a);
     uint64_t settings_version;

@@ -31,7 +31,8 @@ static const struct program program = {
         "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
         "and reports them to the nodes of the cluster. After a restart it goes on where it "
         "stopped. It can also copy the mail to another site. Mail goes on when "
-        "mailfeed does not run.\n\nTo copy mail, run mailfeed configure once as root. It shows a "
+        "mailfeed does not run, except in the mode auto (mailguard(8)).\n\nTo copy mail, run "
+        "mailfeed configure once as root. It shows a "
         "file for Dovecot's conf.d, asks, writes the file, checks it, reloads Dovecot, and tries "
         "it. With this file Dovecot tells mailfeed about each change, and keeps the copies of "
         "deleted mail. With [routing] hosts it also sends each login and each delivery to the "
@@ -62,7 +63,7 @@ static const struct program program = {
               {"/var/lib/mailfeed/homes", "the cluster, the partner and the home of each user"},
               {"/var/lib/mailquorum-kept", "the copies of deleted mail"},
               {"/var/lib/mailquorum-map", "where Dovecot looks up the home of each user"}},
-    .see_also = {"clusterctl(1)", "mailfeed.conf(5)", "mailquorumd(8)"},
+    .see_also = {"clusterctl(1)", "mailfeed.conf(5)", "mailguard(8)", "mailquorumd(8)"},
     .file_name = "mailfeed.conf",
     .file_text =
         "The file says to which nodes this host reports, and how mailfeed asks the mail server.",

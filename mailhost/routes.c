@@ -17,7 +17,7 @@ static bool has_map(const struct routes *r)
 
 static bool is_routing(const struct routes *r)
 {
-    return has_map(r) && r->homes->mode == MODE_MANUAL;
+    return has_map(r) && r->homes->mode >= MODE_MANUAL;
 }
 
 static bool lacks_settings(const struct routes *r)
@@ -29,7 +29,7 @@ static bool lacks_settings(const struct routes *r)
 static const char *missing_store(const struct routes *r)
 {
     const struct feed_config *c = r->config;
-    if (c->routes_n == 0 && (r->homes->mode != MODE_MANUAL || c->copies[0].store[0] == '\0')) {
+    if (c->routes_n == 0 && (r->homes->mode < MODE_MANUAL || c->copies[0].store[0] == '\0')) {
         return NULL;
     }
     for (unsigned to = 0; has_map(r) && to < COPIES; to++) {
@@ -115,11 +115,21 @@ bool routes_ready(const struct routes *r)
            r->unrouted == 0 && missing_store(r) == NULL;
 }
 
+/* The version is noted once, so that further moves do not delay the answer for ever. */
+bool routes_written(struct routes *r, uint64_t after_ms)
+{
+    if (r->homes->watch.whole_ms > after_ms && r->noted_ms != after_ms) {
+        r->noted_ms = after_ms;
+        r->noted_version = ++r->version;
+    }
+    return r->noted_ms == after_ms && r->small_version >= r->noted_version;
+}
+
 void routes_served(struct routes *r, const char *user)
 {
     const struct home_user *u = homes_find(r->homes, user);
     uint64_t now_ms = uv_now(r->loop);
-    if (r->homes->mode != MODE_MANUAL || u == NULL || u->home.closed ||
+    if (r->homes->mode < MODE_MANUAL || u == NULL || u->home.closed ||
         strcmp(u->home.store, r->config->store) == 0 || now_ms < r->mode_ms + ROUTES_LATE_MS ||
         now_ms < u->route.changed_ms + ROUTES_LATE_MS) {
         return;
@@ -226,7 +236,7 @@ static void small_written(struct routes *r, uint64_t in_force_ms)
         }
     }
     if (r->small_version < r->mode_version && r->writer.version >= r->mode_version) {
-        log_info("event=routes.mode mode=%s", words_mode(r->mode));
+        log_info("event=routes.mode mode=%s", words_mode(r->homes->mode));
         r->mode_ms = in_force_ms;
     }
     r->small_version = r->writer.version;
@@ -353,7 +363,8 @@ static void on_tried(uv_work_t *w, int status)
     r->trial_ms = uv_now(r->loop) +
                   (fault == 0 ? ROUTES_ROUND_MS
                               : backoff_ms(ROUTES_AGAIN_MS, r->trial_failures, ROUTES_FAILED_MS));
-    r->trial_failures = fault == 0 ? 0 : r->trial_failures + 1;
+    bool explained = problem_find(r->problems, PROBLEM_DOVECOT, "") != NULL;
+    r->trial_failures = fault == 0 || explained ? 0 : r->trial_failures + 1;
     r->outcome = r->trial.outcome;
 }
 
@@ -498,8 +509,9 @@ void routes_tick(struct routes *r)
     if (r->stopping || !r->config->dovecot) {
         return;
     }
-    if (r->mode != r->homes->mode) {
-        r->mode = r->homes->mode;
+    enum failover_mode mode = r->homes->mode == MODE_AUTO ? MODE_MANUAL : r->homes->mode;
+    if (r->mode != mode) {
+        r->mode = mode;
         r->mode_version = ++r->version;
         r->mode_ms = uv_now(r->loop);
         r->line = r->homes->file.added;

@@ -55,16 +55,17 @@ struct routes {
 
     /* Each change of a route or of the mode has a higher version. 0 stands for "none yet". */
     uint64_t version, large_version, small_version;
-    uint64_t line;            /* of the file of the homes, which has all changes */
-    uint64_t large_ms;        /* from then on the large file is in force */
-    uint64_t small_ms;        /* the small file waits so long for it */
-    uint64_t covered_version; /* the small file needs no change up to this one */
-    uint64_t round_ms;        /* when it is written again */
-    enum failover_mode mode;
-    uint64_t mode_version, mode_ms; /* mode_ms: from then on it is in force, once it is written */
-    struct list changed;            /* users in the small file */
-    struct list draining;           /* they may have sessions here, and should not */
-    struct list asked;              /* the same, and the drainer looks at them */
+    uint64_t line;                    /* of the file of the homes, which has all changes */
+    uint64_t large_ms;                /* from then on the large file is in force */
+    uint64_t small_ms;                /* the small file waits so long for it */
+    uint64_t covered_version;         /* the small file needs no change up to this one */
+    uint64_t round_ms;                /* when it is written again */
+    uint64_t noted_ms, noted_version; /* of routes_written() */
+    enum failover_mode mode;          /* the map is the same in `auto` and `manual` */
+    uint64_t mode_version, mode_ms;   /* mode_ms: from then on it is in force, once it is written */
+    struct list changed;              /* users in the small file */
+    struct list draining;             /* they may have sessions here, and should not */
+    struct list asked;                /* the same, and the drainer looks at them */
     struct routes_errand writer, drainer;
     struct routes_claim claims[HOMES_QUESTIONS_MAX];
     struct buffer busy; /* the answer of the drainer */
@@ -100,6 +101,8 @@ bool routes_drained(const struct routes *r, const struct home_user *u);
 bool routes_can_deny(const struct routes *r);
 /* May the mode `manual` begin? */
 bool routes_ready(const struct routes *r);
+/* Do the files have all that the record had at this time of the loop? Ask until they have. */
+bool routes_written(struct routes *r, uint64_t after_ms);
 /* A client or a delivery has changed this user's messages. That is split brain if the user lives
  * elsewhere. */
 void routes_served(struct routes *r, const char *user);

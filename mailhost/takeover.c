@@ -99,6 +99,20 @@ static struct takeover_box *find_box(struct takeover_user *u, ProtobufCBinaryDat
     return NULL;
 }
 
+/* Mail that the old home cannot read was never going to come. A mailbox that this store lacks has
+ * been missing since it was made, and UIDVALIDITY is that time in Dovecot. */
+static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
+                      const Mq__StoreCursor *here)
+{
+    const Mq__StoreCursor *home = user_record_store(m, u->user->home.store);
+    if (!u->user->automatic || home == NULL ||
+        home->messages <= home->damaged + (here != NULL ? here->messages : 0)) {
+        return false;
+    }
+    uint64_t since_ms = here != NULL ? here->missing_ms : m->uidvalidity * UINT64_C(1000);
+    return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
+}
+
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct takeover_user *u = r->arg;
@@ -107,6 +121,7 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         const Mq__StoreCursor *here = user_record_store(m, u->takeover->config->store);
         struct takeover_box *b = find_box(u, m->guid);
         u->facts.recorded++;
+        u->facts.behind |= is_behind(u, m, here);
         u->facts.reported += here != NULL;
         u->facts.found += here != NULL && b != NULL;
         for (size_t k = 0; b != NULL && k < m->n_stores; k++) {
@@ -175,16 +190,20 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
             "Dovecot has not raised the numbers of a mailbox, or emptied a work folder",
         [TAKEOVER_CONFIRMS] = "the cluster has not confirmed it"};
     struct takeover *t = u->takeover;
-    bool no_copy = end == TAKEOVER_NO_COPY;
+    enum problem_cause cause = end == TAKEOVER_NO_COPY  ? CAUSE_NO_COPY
+                               : end == TAKEOVER_BEHIND ? CAUSE_BEHIND
+                                                        : CAUSE_NONE;
     log_warn("event=home.not_taken user=%s status=%s why=\"%s\"", u->user->name,
-             status_name(no_copy ? STATUS_NOT_FOUND : status),
-             no_copy ? "this store has none of the user's mailboxes" : why[u->facts.step]);
+             status_name(cause != CAUSE_NONE ? STATUS_NOT_FOUND : status),
+             cause == CAUSE_NO_COPY  ? "this store has none of the user's mailboxes"
+             : cause == CAUSE_BEHIND ? "the copy was further behind than failover.max_lag"
+                                     : why[u->facts.step]);
     u->user->not_before_ms =
         uv_now(t->loop) + backoff_ms(TAKEOVER_MS, u->user->failures++, TAKEOVER_MS_MAX);
-    if ((no_copy || u->user->failures >= TAKEOVER_PROBLEM_FAILURES) &&
+    if ((cause != CAUSE_NONE || u->user->failures >= TAKEOVER_PROBLEM_FAILURES) &&
         (t->named == NULL || t->named == u->user)) {
         t->named = u->user;
-        t->cause = no_copy ? CAUSE_NO_COPY : CAUSE_NONE;
+        t->cause = cause;
     }
 }
 
@@ -244,6 +263,7 @@ static void advance(struct takeover_user *u, enum status status)
         }
         if (needs_lane(next) && u->lane == NULL) {
             list_push_back(&u->takeover->waiting, &u->wait);
+            u->takeover->waiting_n++;
             return;
         }
         u->facts.step = next;
@@ -258,6 +278,7 @@ static void lend_lanes(struct takeover *t)
         struct list *first;
         while (t->lanes[i].user == NULL && (first = list_pop(&t->waiting)) != NULL) {
             struct takeover_user *u = container_of(first, struct takeover_user, wait);
+            t->waiting_n--;
             u->lane = &t->lanes[i];
             u->lane->user = u;
             advance(u, OK);
@@ -292,6 +313,31 @@ static struct takeover_user *slot_of(struct takeover *t, const struct home_user 
         }
     }
     return NULL;
+}
+
+static int latest_run_first(const void *a, const void *b)
+{
+    const struct home_user *const *x = a, *const *y = b;
+    return ((*x)->run_ms < (*y)->run_ms) - ((*x)->run_ms > (*y)->run_ms);
+}
+
+/* Without memory the order stays as it is. */
+static void sort_users(struct takeover *t)
+{
+    size_t n = t->homes->moving_n;
+    struct home_user **all = n > t->sorted_n ? calloc(n, sizeof(struct home_user *)) : NULL;
+    t->sorted_n = n;
+    if (all == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        all[i] = container_of(list_pop(&t->homes->moving), struct home_user, move);
+    }
+    qsort(all, n, sizeof(struct home_user *), latest_run_first);
+    for (size_t i = 0; i < n; i++) {
+        list_push_back(&t->homes->moving, &all[i]->move);
+    }
+    free(all);
 }
 
 /* Each user whom this has looked at goes to the end of the list. */
@@ -332,6 +378,7 @@ void takeover_tick(struct takeover *t)
         return;
     }
     if (uplink_ready(t->uplink)) {
+        sort_users(t);
         begin_users(t);
     }
     for (unsigned i = 0; i < TAKEOVER_USERS; i++) {

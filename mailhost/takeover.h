@@ -2,6 +2,8 @@
  * switchover whose old home has released the user). A handle; one in each feed. homes.h knows who
  * waits, and takeover_plan.h has the steps of one user.
  *
+ * The users whose mail was copied last come first, because they are probably at work.
+ *
  * Most users under way wait for the cluster. Only a few at a time use Dovecot. For these steps a
  * user borrows a lane, which has the processes.
  *
@@ -69,6 +71,8 @@ struct takeover {
     struct takeover_user *users; /* NULL: nobody has ever moved here */
     struct takeover_lane *lanes;
     struct list waiting; /* for a lane */
+    unsigned waiting_n;
+    uint64_t sorted_n; /* users who were moving here at the last tick */
 };
 
 /* To be called often. */

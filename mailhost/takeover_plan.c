@@ -24,6 +24,7 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
         case TAKEOVER_ASKS:
         case TAKEOVER_RAISES:
             return lacks_copy(f)           ? TAKEOVER_NO_COPY
+                   : f->behind             ? TAKEOVER_BEHIND
                    : f->raised < f->listed ? TAKEOVER_RAISES
                                            : TAKEOVER_CONFIRMS;
         default:

@@ -9,7 +9,8 @@
  *   CONFIRMS  Only now the record has the new home.
  *
  * A user without a copy is not taken over, because a mail store that is not mounted looks the same.
- * The user waits, and `status` says so. The first mailbox in this store ends that. */
+ * The user waits, and `status` says so. The first mailbox in this store ends that. In an automatic
+ * failover a user also waits if the copy was too far behind. */
 #ifndef MQ_MAILHOST_TAKEOVER_PLAN_H
 #define MQ_MAILHOST_TAKEOVER_PLAN_H
 
@@ -33,12 +34,14 @@ enum takeover_step {
     TAKEOVER_TAKEN,
     TAKEOVER_FAILED,
     TAKEOVER_NO_COPY,
+    TAKEOVER_BEHIND,
     TAKEOVER_WITHDRAWN
 };
 
 struct takeover_facts {
     enum takeover_step step; /* that has just ended */
     bool failed;
+    bool behind;             /* further than failover.max_lag */
     bool withdrawn;          /* the record has another order by now, or the feed stops */
     uint32_t listed, raised; /* mailboxes of this store */
     /* Mailboxes of the record: all, those that this store has reported, and those of them that it

@@ -1,5 +1,5 @@
 /* The frames of another node: first its hello, then Raft frames for the host, views, forwards,
- * hints, statuses of feeds, and pings. */
+ * hints, statuses and leases of feeds, and pings. */
 #include "node/node.h"
 
 #include <stdio.h>
@@ -128,6 +128,8 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
             return service_receive(&n->service, s, f);
         case FRAME_FEED:
             return feed_relay_forwarded(&n->service, f->payload);
+        case FRAME_GRANT:
+            return grants_receive(&n->admin.arbiter.grants, s->peer, f);
         case FRAME_HINT:
             return hint_receive(&n->service, f);
         default:

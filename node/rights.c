@@ -277,6 +277,8 @@ static unsigned admin_parties(const Mq__Admin *m)
         case MQ__ADMIN__BODY_CONFIG_SET:
         case MQ__ADMIN__BODY_REVOKE:
             return ADMINS;
+        case MQ__ADMIN__BODY_HOST_LEASE:
+            return HOST;
         case MQ__ADMIN__BODY__NOT_SET:
         case _MQ__ADMIN__BODY__CASE_IS_INT_SIZE:
             break;
@@ -286,7 +288,14 @@ static unsigned admin_parties(const Mq__Admin *m)
 
 enum status rights_admin(const struct asker *a, const Mq__Admin *m, struct error *e)
 {
-    return (admin_parties(m) & party_of(a)) != 0 ? OK : denied(a, e);
+    if ((admin_parties(m) & party_of(a)) == 0) {
+        return denied(a, e);
+    }
+    if (m->body_case != MQ__ADMIN__BODY_HOST_LEASE) {
+        return OK;
+    }
+    enum status s = own_store(a, m->host_lease->store, e);
+    return s == OK ? own_site(a, m->host_lease->site, e) : s;
 }
 
 enum status rights_touch(const struct asker *a, struct error *e)

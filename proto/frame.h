@@ -43,9 +43,11 @@ enum frame_kind {
     FRAME_SNAPSHOT_REQUEST = 20,
     FRAME_SNAPSHOT_HEAD = 21,
     FRAME_SNAPSHOT_DATA = 22,
+    FRAME_GRANT = 23,              /* node/failover/grants.h; payload: HostGrant */
     FRAME_SNAPSHOT_FILE_HEAD = 24, /* in files only (proto/snapshot.proto) */
     FRAME_SNAPSHOT_FILE_SHARD = 25,
     FRAME_SNAPSHOT_FILE_END = 26,
+    FRAME_MAIL_PROMISE = 27, /* proto/feed.proto */
     FRAME_CLIENT_HELLO = 30,
     FRAME_CLIENT_REQUEST = 31,
     FRAME_CLIENT_RESPONSE = 32,

@@ -75,14 +75,16 @@ enum repair {
 enum failover_mode {
     MODE_UNKNOWN,
     MODE_OBSERVE, /* each mail host serves whoever comes */
-    MODE_MANUAL   /* the mail hosts send each user to the home; an operator moves users */
+    MODE_MANUAL,  /* the mail hosts send each user to the home; an operator moves users */
+    MODE_AUTO     /* they also fence a lost host, and move its users (proto/pair.h) */
 };
 
 /* Of a user who has a next home. */
 enum move_stage {
-    MOVE_FORCED,  /* a failover: the next home takes the user at once */
-    MOVE_WAITS,   /* a switchover: the home must release the user first */
-    MOVE_RELEASED /* it has: the next home has all mail, and may take the user */
+    MOVE_FORCED,   /* a failover: the next home takes the user at once */
+    MOVE_WAITS,    /* a switchover: the home must release the user first */
+    MOVE_RELEASED, /* it has: the next home has all mail, and may take the user */
+    MOVE_AUTOMATIC /* as FORCED, but no operator has seen what the next home lacks */
 };
 
 /* What a feed says with HomeConfirm. */

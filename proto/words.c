@@ -4,6 +4,7 @@
 #include "base/sentence.h"
 #include "base/status.h"
 #include "base/text.h"
+#include "proto/pair.h"
 
 /* ---- problems of feeds ---- */
 
@@ -47,6 +48,9 @@ static const char *const problem_ids[] = {
     [PROBLEM_UNROUTED] = "MQ-ROUTE-USER",
     [PROBLEM_SPLIT] = "MQ-ROUTE-SPLIT",
     [PROBLEM_HANDOVER] = "MQ-HOME-STAYS",
+    [PROBLEM_GUARD] = "MQ-GUARD-UNFIT",
+    [PROBLEM_FENCED] = "MQ-GUARD-FENCED",
+    [PROBLEM_FORCED] = "MQ-GUARD-FORCED",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -398,6 +402,24 @@ static const struct problem_row {
     {PROBLEM_HANDOVER, CAUSE_SILENT,
      "%u {user waits|users wait} for a switchover. The next home has not taken %n over in time",
      HANDOVER_AGAIN},
+    {PROBLEM_TAKEOVER, CAUSE_BEHIND,
+     "%u {user waits|users wait} for this store to become the home. The copy of %n was further "
+     "behind than failover.max_lag",
+     "see what is missing, and open the user: clusterctl failover --user %n --plan. Or wait for "
+     "the old home"},
+    {PROBLEM_GUARD, CAUSE_NONE,
+     "Dovecot runs outside the cgroups of mailguard, so this host cannot be fenced",
+     "start Dovecot with systemctl, or give mailguard the right cgroup (docs/failover.md)"},
+    {PROBLEM_GUARD, CAUSE_SILENT, "mailguard does not answer at %n, so this host cannot be fenced",
+     "on that host: systemctl start mailguard"},
+    {PROBLEM_FENCED, CAUSE_NONE,
+     "this host hears neither a quorum nor its partner, and has stopped Dovecot to be safe. Its "
+     "users have no mail",
+     "bring back a node or the link. If you know that the other mail host is off, run on this one: "
+     "mailguard serve 2h"},
+    {PROBLEM_FORCED, CAUSE_NONE,
+     "root lets this host serve without a lease for another %d, so two hosts may serve one user",
+     "keep the other mail host off. When a quorum is back, run on this one: mailguard serve 0s"},
 };
 
 /* The row without a cause stands for causes that this version does not know. */
@@ -500,8 +522,8 @@ void words_of_problem(const Mq__FeedProblem *t, struct words *out)
 enum severity problem_severity(uint32_t kind, uint32_t mode)
 {
     bool of_routing = kind == PROBLEM_ROUTING || kind == PROBLEM_UNROUTED || kind == PROBLEM_SPLIT;
-    return kind == PROBLEM_INBOX_REPLACED || kind == PROBLEM_DISK_FULL ||
-                   (of_routing && mode == MODE_MANUAL)
+    return kind == PROBLEM_INBOX_REPLACED || kind == PROBLEM_DISK_FULL || kind == PROBLEM_FENCED ||
+                   kind == PROBLEM_FORCED || (of_routing && mode >= MODE_MANUAL)
                ? SEVERITY_RED
                : SEVERITY_YELLOW;
 }
@@ -594,7 +616,17 @@ const char *words_repair(uint32_t repair)
 
 const char *words_mode(uint32_t mode)
 {
-    return mode == MODE_OBSERVE ? "observe" : mode == MODE_MANUAL ? "manual" : "unknown";
+    return mode == MODE_OBSERVE  ? "observe"
+           : mode == MODE_MANUAL ? "manual"
+           : mode == MODE_AUTO   ? "auto"
+                                 : "unknown";
+}
+
+const char *words_pair_stage(uint32_t stage)
+{
+    static const char *const words[PAIR_STAGES] = {"unarmed", "arming", "armed",
+                                                   "refused", "taken",  "moved"};
+    return stage < PAIR_STAGES ? words[stage] : "unknown";
 }
 
 const char *words_durability(bool cross_site)

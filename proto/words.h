@@ -61,6 +61,9 @@ enum problem_kind {
     PROBLEM_UNROUTED,
     PROBLEM_SPLIT,
     PROBLEM_HANDOVER,
+    PROBLEM_GUARD, /* it cannot fence this host */
+    PROBLEM_FENCED,
+    PROBLEM_FORCED,
     PROBLEM_KINDS
 };
 
@@ -97,6 +100,7 @@ enum problem_cause {
     CAUSE_NO_PROXY,        /* names: the answer */
     CAUSE_NO_IMAP,         /* names: the store, the answer */
     CAUSE_ANY_CERTIFICATE, /* names: the store */
+    CAUSE_BEHIND,          /* the copy of the user was too far behind */
     CAUSE_COPY = 64        /* + enum mail_end: how the copying of a user failed */
 };
 
@@ -107,8 +111,9 @@ struct words {
 };
 
 void words_of_problem(const Mq__FeedProblem *t, struct words *out);
-/* Red: users have lost mail at their home, a copy is full, or routing fails in the mode `manual`.
- * Any other kind is yellow, also an unknown one. mode: enum failover_mode. */
+/* Red: users have lost mail at their home, a copy is full, a host is fenced or runs without its
+ * lease, or routing fails while the hosts route. Any other kind is yellow, also an unknown one.
+ * mode: enum failover_mode. */
 enum severity problem_severity(uint32_t kind, uint32_t mode);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */
@@ -126,6 +131,7 @@ const char *words_operation_unit(uint32_t kind);
 const char *words_mail_end(uint32_t end);
 const char *words_repair(uint32_t repair);
 const char *words_mode(uint32_t mode);
+const char *words_pair_stage(uint32_t stage);
 const char *words_durability(bool cross_site);
 
 #endif

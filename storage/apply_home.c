@@ -7,6 +7,7 @@
  *   lead     the home leads each mailbox that it has, however long it is silent (apply_store.c)
  *   set      an administrator names the next home, of one user or of all users of a store. Nothing
  *            else changes yet
+ *            An automatic failover does the same (node/failover/arbiter.h)
  *   release  only in a switchover: the feed of the home serves the user no more, and the next home
  *            has all mail. The home may take this back until the next step
  *   confirm  the feed of the next home is ready: it lets no copy of the old home's mail in any
@@ -107,7 +108,7 @@ void apply_home_end(struct apply *a, struct bytes user, uint32_t store)
         h.store = h.store == store ? 0 : h.store;
         h.next = h.next == store ? 0 : h.next;
         h.stage = h.store != 0 && h.next != 0 ? h.stage : MOVE_FORCED;
-        h.vouched = h.vouched && h.stage != MOVE_FORCED;
+        h.vouched = h.vouched && home_move_is_planned(h.stage);
         change_home(a, user, &owner, &h);
     }
 }
@@ -232,9 +233,45 @@ static bool walk_next(struct apply *a, struct walk *w)
     return false;
 }
 
+/* A former leader may send the order again, when the users have long come back. */
+static enum status take_over(struct apply *a, const Mq__HomeMove *c)
+{
+    struct walk w = {.move = c,
+                     .from = rows_store_find(a->rows, apply_text(c->store)),
+                     .to = rows_store_find(a->rows, apply_text(c->to))};
+    const struct store_row *to = w.to == 0 ? NULL : rows_store_state(a->rows, w.to, false);
+    struct key k = {.data = "takeover", .size = 12};
+    struct bytes old;
+    uint8_t row[16];
+    put_be32(k.data + 8, w.from);
+    put_be64(row, c->takeover->cluster);
+    put_be64(row + 8, c->takeover->term);
+    if (w.from == 0 || (rows_get(a->rows, TABLE_SYSTEM, &k, &old) && old.size == sizeof(row) &&
+                        memcmp(old.data, row, 8) == 0 && memcmp(old.data, row, 16) >= 0)) {
+        return a->rows->failed;
+    }
+    rows_put(a->rows, TABLE_SYSTEM, &k, (struct bytes){row, sizeof(row)});
+    bool has_copies = to != NULL && to->stage == STORE_REPORTED && w.to != w.from;
+    while (has_copies && walk_next(a, &w)) {
+        struct home h = w.owner.home;
+        if (h.next == 0 || home_move_is_planned(h.stage)) {
+            h.generation += h.next != 0;
+            h.next = w.to;
+            h.stage = MOVE_AUTOMATIC;
+            h.vouched = false;
+            h.repair = REPAIR_NONE;
+            change_home(a, (struct bytes){w.name, w.size}, &w.owner, &h);
+        }
+    }
+    return a->rows->failed;
+}
+
 /* This reads each user of the shard twice, so that a refusal has changed nothing. */
 enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
 {
+    if (c->takeover != NULL) {
+        return take_over(a, c);
+    }
     Mq__HomeSet each = MQ__HOME_SET__INIT;
     struct walk first = {.move = c, .from = rows_store_find(a->rows, apply_text(c->store))};
     enum status s = check_order(a, c->to, c->old_host, c->reason, &first.to);
@@ -277,7 +314,8 @@ static enum status follow_home(struct apply *a, struct bytes user, struct owner_
         }
         return OK;
     }
-    if (c->word > HOME_REPAIRS || h.stage == MOVE_FORCED || c->generation != h.generation + 1 ||
+    if (c->word > HOME_REPAIRS || !home_move_is_planned(h.stage) ||
+        c->generation != h.generation + 1 ||
         (c->word == HOME_RELEASES && h.repair != REPAIR_NONE)) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
     }

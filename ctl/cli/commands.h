@@ -149,6 +149,8 @@ enum status run_home_show(struct ctl *c);
 enum status run_switchover(struct ctl *c);
 enum status run_failover(struct ctl *c);
 enum status run_failback(struct ctl *c);
+enum status run_pause(struct ctl *c);
+enum status run_resume(struct ctl *c);
 enum status run_held_list(struct ctl *c);
 enum status run_held_release(struct ctl *c);
 enum status run_feed_list(struct ctl *c);

@@ -121,7 +121,8 @@ enum status config_write(struct ctl *c, const struct config_change *w)
     Mq__Admin admin = ADMIN_OF(CONFIG_SET, config_set, &set);
     set.key = (char *)(uintptr_t)w->key;
     set.value = (char *)(uintptr_t)w->value;
-    set.reason = (char *)(uintptr_t)c->arguments.options.reason;
+    const char *reason = c->arguments.options.reason;
+    set.reason = (char *)(uintptr_t)(reason != NULL ? reason : c->arguments.command->words);
     set.expected_version = w->version;
     /* It is not repeated. A second one would be refused, and hide that the first one was done. */
     return ctl_admin(c, SHARD_DIRECTORY, &admin, 0, NULL);
@@ -195,6 +196,47 @@ enum status run_config_set(struct ctl *c)
     }
     ctl_doing(c, "setting %s", cluster_setting_key(row, key));
     return plan_run(c, &ops, &(struct config_change){.key = key, .value = value});
+}
+
+/* ---- pause and resume ---- */
+
+static enum status pause_make(struct plan *p, void *arg)
+{
+    struct config_change *w = arg;
+    bool pauses = w->value[0] != '\0';
+    if (config_read(p->c, w) != OK) {
+        return p->c->error.status;
+    }
+    config_plan(p, w);
+    p->needless = strcmp(w->before, w->value) == 0;
+    screen_summary(p->s, "%s",
+                   p->needless ? (pauses ? "failover is paused already" : "failover is not paused")
+                   : pauses
+                       ? "no host is fenced, and no user moves by itself, until clusterctl resume"
+                       : "in the mode auto a lost host is fenced again, and its users move");
+    return OK;
+}
+
+static enum status pause_apply(struct plan *p, void *arg)
+{
+    screen_note(p->s, "clusterctl explain says whether both mail hosts have followed");
+    return config_write(p->c, arg);
+}
+
+static enum status set_paused(struct ctl *c, const char *value)
+{
+    return plan_run(c, &(struct plan_ops){c->arguments.command->words, pause_make, pause_apply},
+                    &(struct config_change){.key = "failover.paused", .value = value});
+}
+
+enum status run_pause(struct ctl *c)
+{
+    return set_paused(c, "yes");
+}
+
+enum status run_resume(struct ctl *c)
+{
+    return set_paused(c, "");
 }
 
 /* ---- diff ---- */

@@ -1,10 +1,16 @@
-/* clusterctl explain SHARD shows which node leads the shard, since when and why. It lists every
+/* clusterctl explain says why users move by themselves, or do not (node/failover/pair_plan.h).
+ *
+ * clusterctl explain SHARD shows which node leads the shard, since when and why. It lists every
  * candidate with every condition, and says why the leader is not at the home site. The node
  * supplies the wording (node/health/explain.h). */
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
+#include "ctl/cli/moment.h"
 #include "ctl/cluster/status.h"
+#include "proto/pair.h"
+#include "proto/words.h"
 
 static json_t *predicate_json(const Mq__Predicate *p)
 {
@@ -96,9 +102,80 @@ static void show(const struct cluster_view *v, const struct view_shard *shard, s
     show_candidates(v, shard, e, s);
 }
 
+static void show_stage(const Mq__PairView *p, struct screen *s)
+{
+    char names[2][TEXT_NAME_SIZE], moment[MOMENT_TEXT_SIZE];
+    static const char *const texts[PAIR_STAGES] = {
+        [PAIR_UNARMED] = "not armed. No user moves by itself, until all of this is met:",
+        [PAIR_ARMING] = "the guards are being armed",
+        [PAIR_ARMED] = "armed. Users move when all of this is met:",
+        [PAIR_REFUSED] = "gets no more lease. Its users move when all of this is met:",
+        [PAIR_TAKEN] = "has no lease, and the shards get the order to move its users",
+        [PAIR_MOVED] = "has failed over. It gets no lease until it has the new map"};
+    bool lost = p->stage >= PAIR_REFUSED;
+    screen_line(s, "%s and %s, since %s: %s%s%s", text_name(p->stores[0], names[0]),
+                text_name(p->stores[1], names[1]), moment_format(p->since_ms, moment),
+                lost ? text_word(p->stores[0], "STORE") : "", lost ? " " : "",
+                p->stage < PAIR_STAGES ? texts[p->stage] : "is in a stage of a later version");
+}
+
+static json_t *show_pair(const Mq__PairView *p, struct screen *s)
+{
+    char moment[MOMENT_TEXT_SIZE];
+    json_t *conditions = json_array();
+    show_stage(p, s);
+    for (size_t i = 0; i < p->n_conditions; i++) {
+        screen_line(s, "  %s  %s", p->conditions[i]->ok ? "met    " : "NOT MET",
+                    p->conditions[i]->text);
+        json_array_append_new(conditions, predicate_json(p->conditions[i]));
+    }
+    if (p->still_armed[0] != '\0') {
+        screen_line(s, "  %s has not confirmed this, and may still stop without a lease",
+                    text_word(p->still_armed, "STORE"));
+    }
+    if (p->moved_ms != 0) {
+        screen_line(s, "  The last failover was at %s", moment_format(p->moved_ms, moment));
+    }
+    return json_pack("{s:[o, o], s:s, s:o, s:o, s:o}", "stores", json_text(p->stores[0]),
+                     json_text(p->stores[1]), "stage", words_pair_stage(p->stage), "since",
+                     json_time(p->since_ms), "moved",
+                     p->moved_ms != 0 ? json_time(p->moved_ms) : json_null(), "conditions",
+                     conditions);
+}
+
+static enum status explain_failover(struct ctl *c)
+{
+    if (status_fetch(c, -1) != OK) {
+        return c->error.status;
+    }
+    const Mq__StatusView *v = c->view->said;
+    struct screen *s = status_screen(c, "explain_failover");
+    json_t *pairs = json_array();
+    s->code = status_exit_code(c->view, status_brief(c->view, s));
+    screen_set(s, "mode", json_text(words_mode(v->mode)));
+    screen_set(s, "paused", json_boolean(v->paused));
+    screen_set(s, "pairs", pairs);
+    for (size_t i = 0; i < v->n_pairs; i++) {
+        if (v->pairs[i]->n_stores == 2) {
+            json_array_append_new(pairs, show_pair(v->pairs[i], s));
+        }
+    }
+    if (v->n_pairs == 0) {
+        screen_line(s, "No user moves by itself. failover.mode is %s%s", words_mode(v->mode),
+                    v->mode == MODE_AUTO
+                        ? ", and no two mail hosts have named each other as partners"
+                        : "");
+    }
+    screen_note(s, "clusterctl events has the reason for each earlier step (MQ-EVENT-FAILOVER)");
+    return OK;
+}
+
 enum status run_explain(struct ctl *c)
 {
     const Mq__LayoutShard *wanted;
+    if (c->arguments.args_n == 0) {
+        return explain_failover(c);
+    }
     if (ctl_shard(c, c->arguments.args[0], &wanted) != OK ||
         status_fetch(c, (int)wanted->shard) != OK) {
         return c->error.status;

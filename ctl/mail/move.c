@@ -68,7 +68,7 @@ static const Mq__FeedStatus *feed_of(const struct move *m, const char *store)
 
 static bool routes(const struct move *m, const char *store)
 {
-    return feed_of(m, store) != NULL && feed_of(m, store)->mode == MODE_MANUAL;
+    return feed_of(m, store) != NULL && feed_of(m, store)->mode >= MODE_MANUAL;
 }
 
 static bool is_move(const struct leg *l)

@@ -12,6 +12,7 @@
 
 #include "base/address.h"
 #include "mailhost/base/local_address.h"
+#include "mailhost/guard/guard_message.h"
 
 #define FEED     struct feed_config
 #define OF_NAMES "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-"
@@ -131,6 +132,8 @@ const struct setting feed_config_table[] = {
                    "the CAs with which Dovecot checks the certificates of these hosts (PEM)"),
     SETTING_STRING("routing", "directory", FEED, map_directory, "/var/lib/mailquorum-map",
                    "where root keeps the map from which Dovecot learns the home of each user"),
+    SETTING_STRING("routing", "guard", FEED, guard_socket, GUARD_RUN_DIRECTORY "/" GUARD_SOCKET,
+                   "the socket of mailguard, which fences this host in the mode auto"),
     SETTING_CHOICE("postfix", "enabled", FEED, postfix_enabled, "auto", "auto|yes|no",
                    "follow the mail queue of this host's Postfix; auto: if it has one"),
     SETTING_LIST(

@@ -76,6 +76,7 @@ struct feed_config {
     struct route_host routes[ROUTE_HOSTS_MAX]; /* its parts; none, or at least two */
     unsigned routes_n;
     char route_ca[FEED_PATH_MAX], map_directory[FEED_PATH_MAX];
+    char guard_socket[100];
     struct folder_names names; /* no setting: the feed learns them from Dovecot */
     struct uuid cluster;       /* to which the feed is bound; zero: none yet */
     int helper;                /* the socket to the process that runs doveadm, see helper.h */

@@ -12,6 +12,7 @@ static void on_answer(struct client_request *r)
     Mq__QueryResult *rows = NULL;
     Mq__Result *result = NULL;
     Mq__FeedAnswer *settings = NULL;
+    Mq__AdminResult *admin = NULL;
     c->status = applied || r->status != OK ? r->status : STATUS_UNKNOWN_OUTCOME;
     if (!applied || r->header.op == MQ__OP__OP_SUBMIT) {
         c->result = result = mq__result__unpack(NULL, r->result.size, r->result.data);
@@ -20,12 +21,16 @@ static void on_answer(struct client_request *r)
         c->status = rows != NULL ? OK : STATUS_MALFORMED;
     } else if (r->header.op == MQ__OP__OP_FEED_STATUS && r->result.size > 0) {
         c->settings = settings = mq__feed_answer__unpack(NULL, r->result.size, r->result.data);
+    } else if (r->header.op == MQ__OP__OP_ADMIN && c->status == OK) {
+        admin = mq__admin_result__unpack(NULL, r->result.size, r->result.data);
+        c->lease = admin != NULL ? admin->host_lease : NULL;
     }
     c->waits = false;
     c->done(c);
     mq__result__free_unpacked(result, NULL);
     mq__query_result__free_unpacked(rows, NULL);
     mq__feed_answer__free_unpacked(settings, NULL);
+    mq__admin_result__free_unpacked(admin, NULL);
 }
 
 enum status call_start_encoded(struct call *c, struct uplink *u, Mq__Op op, struct bytes payload)
@@ -35,6 +40,7 @@ enum status call_start_encoded(struct call *c, struct uplink *u, Mq__Op op, stru
     c->rows = NULL;
     c->result = NULL;
     c->settings = NULL;
+    c->lease = NULL;
     *r = (struct client_request){
         .payload = payload, .deadline_ms = c->deadline_ms, .done = on_answer, .arg = c};
     mq__request_header__init(&r->header);
@@ -52,6 +58,7 @@ enum status call_start(struct call *c, struct uplink *u, const ProtobufCMessage 
     Mq__Op op = m->descriptor == &mq__command__descriptor       ? MQ__OP__OP_SUBMIT
                 : m->descriptor == &mq__query__descriptor       ? MQ__OP__OP_QUERY
                 : m->descriptor == &mq__feed_status__descriptor ? MQ__OP__OP_FEED_STATUS
+                : m->descriptor == &mq__admin__descriptor       ? MQ__OP__OP_ADMIN
                                                                 : MQ__OP__OP_SUBSCRIBE;
     must(op != MQ__OP__OP_SUBSCRIBE || m->descriptor == &mq__subscribe__descriptor);
     enum status s = pack_append(m, &packed);

@@ -25,11 +25,12 @@ struct call {
     const Mq__QueryResult *rows;    /* of a query; NULL unless the status is OK */
     const Mq__Result *result;       /* of a command, or of any refusal; may be NULL */
     const Mq__FeedAnswer *settings; /* the answer to a FeedStatus; may be NULL */
+    const Mq__HostLease *lease;     /* the answer to an Admin; may be NULL */
     struct client_request request;  /* has the outcome, and the node's header */
 };
 
-/* m: a Command, Query, FeedStatus or Subscribe; borrowed for the call. After these errors nothing
- * was sent, and done() does not come: CLOSED (no connection), FULL, TOO_BIG, NO_MEMORY. */
+/* m: a Command, Query, FeedStatus, Admin or Subscribe; borrowed for the call. After these errors
+ * nothing was sent, and done() does not come: CLOSED, FULL, TOO_BIG, NO_MEMORY. */
 enum status call_start(struct call *c, struct uplink *u, const ProtobufCMessage *m);
 /* The same for a message that is encoded already, with the same errors. */
 enum status call_start_encoded(struct call *c, struct uplink *u, Mq__Op op, struct bytes payload);

@@ -667,6 +667,13 @@ static enum status on_frame(struct connection *c, const struct frame *f)
                : s->list != NULL      ? STATUS_BUSY /* of the last run; it is ending */
                                       : take_begin(s, f->header);
     }
+    bool granted;
+    if (f->kind == FRAME_MAIL_PROMISE &&
+        relay_read_promise(f, &s->gate->config->cluster, &granted)) {
+        s->used_ms = s->gate->loop->now_ms;
+        relay_promise(c, &s->gate->config->cluster, s->gate->promises(s->gate, s->home));
+        return OK;
+    }
     if (f->kind == FRAME_MAIL_DATA) {
         return s->state == GATE_RUNS ? take_data(s, f->payload) : OK;
     }

@@ -29,7 +29,7 @@
 #include "proto/net/refused_lines.h"
 
 #define GATE_SESSIONS_MAX 256u
-#define GATE_SHARE_MAX    64u     /* of them for one certificate: the highest [copy] runs_max */
+#define GATE_SHARE_MAX    65u     /* of them for one certificate: [copy] runs_max, and promises */
 #define GATE_IDLE_MS_MAX  600000u /* without a run */
 #define GATE_ADMIT_MS_MAX 10000u  /* that a run waits for admit() */
 #define GATE_GREETING_MAX 1024u   /* handshakes, if the process may open enough files */
@@ -60,6 +60,8 @@ struct gate {
     /* The messages of this store that Dovecot cannot read, as deletion_filter_rules has them. */
     struct bytes (*unreadable)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
+    /* The answer to a store that asks for a promise (mailhost/lease/lease.h). */
+    bool (*promises)(struct gate *g, const char *to);
     void *arg;
     bool disk_full; /* the owner keeps it up to date: only users with a repair order have runs */
     struct acceptor acceptor;

@@ -1,8 +1,9 @@
-/* The file has five kinds of lines. A tab separates their fields:
+/* The file has six kinds of lines. A tab separates their fields:
  *
  *   cluster ID [CONFIGURED_ID]     the second one only after `clusterctl recover`
  *   partner VERSION STORE@host:port[+STORE@host:port]
  *   mode NUMBER
+ *   pair NUMBER STAGE LOST LAG_BEFORE_MS PARTNER
  *   revoked KIND NAME BEFORE_MS
  *   home GENERATION CHANGED_MS open|closed STORE USER
  *
@@ -17,6 +18,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log_line.h"
+#include "proto/home_move.h"
 
 #define FIELDS 6u
 
@@ -39,7 +41,7 @@ struct homes_plan homes_plan(const struct known_home *known, const Mq__Home *row
                          strcmp(p.home.store, here) == 0;
         bool waits = row->stage == MOVE_WAITS; /* but a release may be on its way to the record */
         p.moves_here = to_here && !waits;
-        p.leaves = from_here && row->stage != MOVE_FORCED;
+        p.leaves = from_here && home_move_is_planned(row->stage);
         p.home.closed = p.moves_here || (from_here && (!waits || (known->closed && !higher)));
     }
     p.disputed = strcmp(p.home.store, row->store) != 0 ||
@@ -51,9 +53,10 @@ static struct home_user *find(const struct homes *h, const char *user);
 
 enum mail_end homes_admit(struct homes *h, const char *user, const char *from, uint64_t since_ms)
 {
-    const struct home_user *u = find(h, user);
+    struct home_user *u = find(h, user);
     if (u != NULL && !u->home.closed && strcmp(u->home.store, from) == 0 &&
         strcmp(from, h->config->store) != 0) {
+        u->run_ms = since_ms;
         return homes_synced(h, u)     ? MAIL_END_DONE
                : h->file.failed == OK ? MAIL_END_AGAIN
                                       : MAIL_END_UNSURE;
@@ -174,6 +177,13 @@ static void add_mode(struct homes *h)
     state_file_add(&h->file, "mode\t%u", h->mode);
 }
 
+static uint64_t add_place(struct homes *h)
+{
+    const struct pair_place *p = &h->place;
+    return state_file_add(&h->file, "pair\t%" PRIu64 "\t%u\t%d\t%" PRIu64 "\t%s", p->number,
+                          p->stage, p->lost, p->lag_before_ms, p->partner);
+}
+
 static void add_revoked(struct homes *h, const Mq__Revocation *r)
 {
     state_file_add(&h->file, "revoked\t%s\t%s\t%" PRIu64,
@@ -198,6 +208,9 @@ static void add_all(struct state_file *f)
     add_cluster(h);
     add_partner(h);
     add_mode(h);
+    if (h->place.number != 0) {
+        (void)add_place(h);
+    }
     for (size_t i = 0; i < h->revoked.n; i++) {
         add_revoked(h, h->revoked.list[i]);
     }
@@ -225,7 +238,15 @@ static bool take_line(struct state_file *f, char *line)
     if (n == 2 && strcmp(field[0], "mode") == 0) {
         unsigned long mode = strtoul(field[1], NULL, 10);
         h->mode = (enum failover_mode)mode;
-        return mode <= MODE_MANUAL;
+        return mode <= MODE_AUTO;
+    }
+    if (n == FIELDS && strcmp(field[0], "pair") == 0) {
+        h->place = (struct pair_place){.number = strtoull(field[1], NULL, 10),
+                                       .stage = (enum pair_stage)strtoul(field[2], NULL, 10),
+                                       .lost = strcmp(field[3], "0") != 0,
+                                       .lag_before_ms = strtoull(field[4], NULL, 10)};
+        snprintf(h->place.partner, sizeof(h->place.partner), "%s", field[5]);
+        return h->place.stage < PAIR_STAGES;
     }
     if (n == 4 && strcmp(field[0], "revoked") == 0) {
         Mq__Revocation r = {.kind = tls_identity_kind_of(field[1]),
@@ -294,9 +315,20 @@ void homes_keep_partner(struct homes *h, const char *to, uint64_t version)
 
 void homes_keep_mode(struct homes *h, uint32_t mode)
 {
-    if (mode != MODE_UNKNOWN && mode <= MODE_MANUAL && mode != h->mode) {
+    if (mode != MODE_UNKNOWN && mode <= MODE_AUTO && mode != h->mode) {
         h->mode = mode;
         add_mode(h);
+    }
+}
+
+/* The orders of a takeover are about to come. */
+void homes_keep_place(struct homes *h, const struct pair_place *place)
+{
+    h->place = *place;
+    h->place_line = add_place(h);
+    if (place->stage >= PAIR_TAKEN) {
+        h->watch.next_ms = 0;
+        h->watch.hurry_until_ms = uv_now(h->loop) + HOMES_MOVES_MS;
     }
 }
 
@@ -326,6 +358,7 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a)
 static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *row,
                          const struct homes_plan *p)
 {
+    u->not_before_ms = u->automatic && row->stage == MOVE_FORCED ? 0 : u->not_before_ms;
     u->move_generation = row->generation + 1;
     u->gave_up = p->disputed && p->home.closed && strcmp(row->store, h->config->store) == 0;
     if (!p->moves_here && !p->leaves) {
@@ -339,6 +372,7 @@ static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *r
     }
     snprintf(u->leaves_to, sizeof(u->leaves_to), "%s", row->next);
     u->vouched = row->vouched;
+    u->automatic = row->stage == MOVE_AUTOMATIC;
 }
 
 static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, uint64_t read_ms)
@@ -478,11 +512,13 @@ static void watch_next(struct homes *h)
 {
     Mq__Query q = MQ__QUERY__INIT;
     Mq__QueryHomes m = MQ__QUERY_HOMES__INIT;
+    h->watch.began_ms = h->watch.shard == SHARD_DIRECTORY ? uv_now(h->loop) : h->watch.began_ms;
     while (h->watch.shard < SHARDS_MAX && !is_watched(h, h->watch.shard)) {
         h->watch.shard++;
     }
     if (h->watch.shard == SHARDS_MAX) {
         h->watch.heard_ms = h->watch.failed ? h->watch.heard_ms : uv_now(h->loop);
+        h->watch.whole_ms = h->watch.failed ? h->watch.whole_ms : h->watch.began_ms;
         h->watch.fails = h->watch.failed;
         h->watch.failed = false;
         h->watch.shard = SHARD_DIRECTORY;

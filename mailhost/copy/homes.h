@@ -1,6 +1,6 @@
-/* What a feed must know without the nodes: its cluster, its partner, the mode, the revoked
- * certificates, and the home of each user. A handle; one in each feed. It keeps all this in a
- * synced file (state_file.h).
+/* What a feed must know without the nodes: its cluster, its partner, the mode, its pair, the
+ * revoked certificates, and the home of each user. A handle; one in each feed. It keeps all this in
+ * a synced file (state_file.h).
  *
  *   the watch    asks each shard which homes have changed, every HOMES_WATCH_MS
  *   a question   asks for one user, if the gate does not know the user or the sender as its home
@@ -22,6 +22,7 @@
 #include "mailhost/cluster/call.h"
 #include "mailhost/copy/state_file.h"
 #include "mailhost/helper/doveadm_command.h"
+#include "proto/pair.h"
 #include "proto/revoked.h"
 
 #define HOMES_BUCKETS       32768u
@@ -45,6 +46,7 @@ struct home_user {
     uint64_t line;       /* the file has this home when it has synced so many lines */
     uint64_t read_ms;    /* replicated time of the newest answer; an older one may come later */
     uint64_t asked_ms;   /* when the last question that was answered began */
+    uint64_t run_ms;     /* when the last run of its home was admitted here */
     struct list dispute; /* homes->disputed */
     bool gave_up; /* it is closed for a move away from here, which the record has forgotten */
     /* While this store shall become the home (takeover.h), or give the user up (handover.h). */
@@ -52,6 +54,7 @@ struct home_user {
     struct list leave; /* homes->leaving */
     char leaves_to[NAME_MAX_BYTES + 1];
     bool vouched;             /* Home.vouched */
+    bool automatic;           /* the order is MOVE_AUTOMATIC */
     bool paused;              /* the map denies the user, who is not closed yet */
     uint64_t move_generation; /* that HomeConfirm must name */
     uint64_t not_before_ms;
@@ -86,6 +89,8 @@ struct homes {
     char partner[SETTING_ITEM_MAX];
     uint64_t partner_version;
     enum failover_mode mode;
+    struct pair_place place;
+    uint64_t place_line;    /* the file has it when it has synced so many lines */
     struct uuid configured; /* [feed] cluster_id */
     bool recovered;         /* `clusterctl recover` has replaced that cluster */
     struct revoked revoked;
@@ -103,6 +108,8 @@ struct homes {
         uint64_t since_ms[SHARDS_MAX]; /* replicated time: all earlier changes are known */
         enum { SHARD_UNASKED, SHARD_OF_OTHERS, SHARD_OURS } found[SHARDS_MAX];
         uint64_t next_ms, heard_ms, hurry_until_ms;
+        /* When this round has begun, and the last one in which each shard has answered. */
+        uint64_t began_ms, whole_ms;
         bool fails, failed; /* a shard did not answer: in the last round or this one; in this one */
     } watch;
 };
@@ -120,6 +127,7 @@ void homes_bind(struct homes *h, const struct uuid *cluster);
 void homes_keep_partner(struct homes *h, const char *to, uint64_t version);
 /* mode: FeedAnswer.mode. One that is not known changes nothing. */
 void homes_keep_mode(struct homes *h, uint32_t mode);
+void homes_keep_place(struct homes *h, const struct pair_place *place);
 /* True when h->revoked has grown. */
 bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 

@@ -2,6 +2,7 @@
 #include "mailhost/copy/relay.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/must.h"
 
@@ -44,13 +45,13 @@ void relay_dsync_drained(struct relay *r)
     connection_resume(&r->connection);
 }
 
-static void send_header(struct relay *r, enum frame_kind kind, const ProtobufCMessage *m)
+static void send_header(struct connection *c, enum frame_kind kind, const ProtobufCMessage *m)
 {
     uint8_t packed[2048]; /* as proto/frame.c has it */
     must(protobuf_c_message_get_packed_size(m) <= sizeof(packed));
     struct bytes header = {packed, protobuf_c_message_pack(m, packed)};
-    if (connection_send_frame(&r->connection, kind, header, (struct bytes){NULL, 0}) != OK) {
-        connection_close(&r->connection, STATUS_FULL, "the other feed takes no answer");
+    if (connection_send_frame(c, kind, header, (struct bytes){NULL, 0}) != OK) {
+        connection_close(c, STATUS_FULL, "the other feed takes no answer");
     }
 }
 
@@ -59,7 +60,7 @@ void relay_begin(struct relay *r, const Mq__MailBegin *m)
     struct uuid cluster = r->dsync.config->cluster;
     Mq__MailBegin bound = *m;
     bound.cluster = (ProtobufCBinaryData){sizeof(cluster), cluster.bytes};
-    send_header(r, FRAME_MAIL_BEGIN, &bound.base);
+    send_header(&r->connection, FRAME_MAIL_BEGIN, &bound.base);
 }
 
 void relay_end(struct relay *r, enum mail_end end, const char *text)
@@ -69,5 +70,24 @@ void relay_end(struct relay *r, enum mail_end end, const char *text)
     snprintf(cut, sizeof(cut), "%s", text);
     m.end = end;
     m.text = cut;
-    send_header(r, FRAME_MAIL_END, &m.base);
+    send_header(&r->connection, FRAME_MAIL_END, &m.base);
+}
+
+void relay_promise(struct connection *c, const struct uuid *cluster, bool granted)
+{
+    struct uuid id = *cluster;
+    Mq__MailPromise m = MQ__MAIL_PROMISE__INIT;
+    m.cluster = (ProtobufCBinaryData){sizeof(id), id.bytes};
+    m.granted = granted;
+    send_header(c, FRAME_MAIL_PROMISE, &m.base);
+}
+
+bool relay_read_promise(const struct frame *f, const struct uuid *cluster, bool *out_granted)
+{
+    Mq__MailPromise *m = mq__mail_promise__unpack(NULL, f->header.size, f->header.data);
+    bool valid = f->kind == FRAME_MAIL_PROMISE && m != NULL && m->cluster.len == sizeof(*cluster) &&
+                 memcmp(m->cluster.data, cluster->bytes, sizeof(*cluster)) == 0;
+    *out_granted = valid && m->granted;
+    mq__mail_promise__free_unpacked(m, NULL);
+    return valid;
 }

@@ -47,4 +47,9 @@ void relay_dsync_drained(struct relay *r);
 void relay_begin(struct relay *r, const Mq__MailBegin *m);
 void relay_end(struct relay *r, enum mail_end end, const char *text);
 
+/* Sends FRAME_MAIL_PROMISE: the question, or the answer. */
+void relay_promise(struct connection *c, const struct uuid *cluster, bool granted);
+/* false: it is no such frame, or one of another cluster. */
+bool relay_read_promise(const struct frame *f, const struct uuid *cluster, bool *out_granted);
+
 #endif

@@ -15,11 +15,13 @@
 enum status admin_init(struct admin *a, struct service *s)
 {
     list_init(&a->tasks);
+    a->arbiter.grants.service = s;
     return assigner_new(s, &a->assigner);
 }
 
 void admin_deinit(struct admin *a)
 {
+    grants_deinit(&a->arbiter.grants);
     assigner_free(a->assigner);
     a->assigner = NULL;
 }
@@ -32,6 +34,7 @@ void admin_tick(struct admin *a, uint64_t now_ms)
         t->tick(t, now_ms); /* may free it */
     }
     assigner_tick(a->assigner, now_ms);
+    arbiter_tick(&a->arbiter, now_ms);
 }
 
 /* True: this node leads the shard of the request. Otherwise the request is on its way. */
@@ -80,6 +83,7 @@ static bool audited(const Mq__Admin *a)
         case MQ__ADMIN__BODY_EVENTS:
         case MQ__ADMIN__BODY_CONFIG:
         case MQ__ADMIN__BODY_OPERATIONS:
+        case MQ__ADMIN__BODY_HOST_LEASE:
         case MQ__ADMIN__BODY__NOT_SET:
         case _MQ__ADMIN__BODY__CASE_IS_INT_SIZE:
             break;
@@ -134,6 +138,10 @@ static void start(struct request *r, const Mq__Admin *a)
             break;
         case MQ__ADMIN__BODY_REVOKE:
             steward_revoke(r, a->revoke);
+            break;
+        case MQ__ADMIN__BODY_HOST_LEASE:
+            r->queries = true;
+            grants_ask(&r->service->admin->arbiter.grants, r, a->host_lease);
             break;
         default:
             request_refuse(r, STATUS_INVALID, "nothing this version can do");

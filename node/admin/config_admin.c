@@ -144,14 +144,14 @@ static enum status check_rules(const struct setting_list *rules, struct error *e
     return !user_rules_trust_hosts(rules)
                ? OK
                : error_set(e, STATUS_CONFLICT,
-                           "in the mode manual, each rule of users.shard must name a shard, not "
+                           "while the hosts route, each rule of users.shard must name a shard, not "
                            "`home`. For example: clusterctl config set users.shard 'queue/*=home "
                            "*=SHARD'");
 }
 
 /* A store that copies its mail can be a home. A host that is silent may not route at all. */
 static enum status check_trials(const struct admin *admin, const struct feed_table *feeds,
-                                struct error *e)
+                                bool fences, struct error *e)
 {
     char name[TEXT_NAME_SIZE];
     unsigned copying = 0;
@@ -165,6 +165,13 @@ static enum status check_trials(const struct admin *admin, const struct feed_tab
                              text_name(s->host, name),
                              heard ? "has not passed the trial of its routing" : "is silent",
                              text_word(s->host, "HOST"));
+        }
+        if (s->copy_to[0] != '\0' && fences && !s->can_fence) {
+            return error_set(
+                e, STATUS_CONFLICT,
+                "the mail host %s cannot be fenced. It needs a mailguard that runs, "
+                "and that has Dovecot in its cgroups: systemctl status mailguard dovecot",
+                text_name(s->host, name));
         }
         copying += s->copy_to[0] != '\0';
     }
@@ -188,12 +195,16 @@ static enum status check(struct service *service, const Mq__AdminConfigSet *a, s
     }
     cluster_config_defaults(admin->cluster_config, &s); /* an empty value means the default */
     enum status status = a->value[0] == '\0' ? OK : cluster_setting_check(row, a->value, &s, e);
-    if (status == OK && MODE_OBSERVE + s.mode == MODE_MANUAL) {
-        status = check_trials(admin, service->feeds, e);
+    if (status == OK && MODE_OBSERVE + s.mode >= MODE_MANUAL) {
+        bool fences = MODE_OBSERVE + s.mode == MODE_AUTO;
+        /* The way back from `auto` must be open while a host is away. */
+        status = fences || admin->cluster_config->mode != MODE_AUTO
+                     ? check_trials(admin, service->feeds, fences, e)
+                     : OK;
         return status == OK ? check_rules(&admin->cluster_config->user_shards, e) : status;
     }
     if (status == OK && strcmp(a->key, "users.shard") == 0 &&
-        admin->cluster_config->mode == MODE_MANUAL) {
+        admin->cluster_config->mode >= MODE_MANUAL) {
         status = check_rules(&s.user_shards, e);
     }
     if (status == OK && row->row.type == SETTING_TYPE_LIST) {

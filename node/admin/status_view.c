@@ -46,6 +46,7 @@ struct build {
     const struct admin *admin;
     struct observation seen;
     struct verdict_view verdict;
+    struct arbiter_view pairs;
     uint64_t lag_limit_ms;
     Mq__StatusView view;
     Mq__NodeView *own; /* unpacked, owned */
@@ -253,6 +254,7 @@ static void fill(struct build *b)
     for (uint32_t i = 0; i < admin->feeds->n; i++) {
         add_feed(b, &admin->feeds->words[i]);
     }
+    arbiter_explain(&admin->arbiter, &b->pairs, v);
     v->text = b->text;
 }
 

@@ -4,6 +4,7 @@
 #define MQ_NODE_TASK_H
 
 #include "node/admin/operations.h"
+#include "node/failover/arbiter.h"
 #include "node/request/service.h"
 
 struct assigner;
@@ -23,6 +24,7 @@ struct admin {
     /* its own */
     struct operations operations;
     struct assigner *assigner;
+    struct arbiter arbiter;
     struct list tasks; /* struct task, link */
 };
 

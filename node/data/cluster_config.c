@@ -26,6 +26,7 @@ void cluster_config_init(struct cluster_config *c, struct self *self, const stru
     cluster_config_defaults(c, &s);
     c->user_shards = s.user_shards;
     c->delay_max_ms = s.delay_max_ms;
+    c->lag_max_ms = s.lag_max_ms;
 }
 
 void cluster_config_deinit(struct cluster_config *c)
@@ -57,6 +58,8 @@ void cluster_config_defaults(const struct cluster_config *own, struct cluster_se
                                      .node_requests_max = c->node_requests_max,
                                      .feature_level = 1,
                                      .delay_max_ms = COPY_DELAY_MAX_MS,
+                                     .lag_max_ms = FAILOVER_LAG_MAX_MS,
+                                     .interval_min_ms = FAILOVER_INTERVAL_MIN_MS,
                                      .user_shards = {.n = 1, .items = {"*=home"}}};
 }
 
@@ -79,8 +82,16 @@ static void put_in_force(struct cluster_config *own, const struct cluster_settin
     own->user_shards = s->user_shards;
     own->copy_to = s->copy_to;
     own->delay_max_ms = s->delay_max_ms;
+    own->lag_max_ms = s->lag_max_ms;
+    own->interval_min_ms = s->interval_min_ms;
+    own->paused = s->paused;
     own->mode = MODE_OBSERVE + (unsigned)s->mode;
     host_tune(own->self->host, &t);
+}
+
+static bool is_pair(const Mq__Setting *s)
+{
+    return strncmp(s->key, PAIR_SETTING, strlen(PAIR_SETTING)) == 0;
 }
 
 static void tell(const struct cluster_config *c, const Mq__Settings *now)
@@ -89,8 +100,13 @@ static void tell(const struct cluster_config *c, const Mq__Settings *now)
     for (size_t i = 0; i < now->n_settings; i++) {
         const Mq__Setting *s = now->settings[i];
         char key[64];
-        if (s->version > before && c->settings != NULL) {
-            snprintf(key, sizeof(key), "setting/%llu", (unsigned long long)s->version);
+        if (s->version <= before || c->settings == NULL) {
+            continue;
+        }
+        snprintf(key, sizeof(key), "setting/%llu", (unsigned long long)s->version);
+        if (is_pair(s)) {
+            events_add(c->self->events, "MQ-EVENT-FAILOVER", EVENT_BLUE, "", key, "%s", s->reason);
+        } else {
             events_add(c->self->events, "MQ-EVENT-SETTING", EVENT_BLUE, s->key, key,
                        "%s is %.60s now, by %s: %.100s", s->key, s->value, s->author, s->reason);
         }
@@ -105,6 +121,9 @@ static void take(struct cluster_config *c, Mq__Settings *settings)
     c->problem[0] = '\0';
     for (size_t i = 0; i < settings->n_settings; i++) {
         struct error e = {0};
+        if (is_pair(settings->settings[i])) {
+            continue;
+        }
         const struct cluster_setting *row = cluster_setting_find(settings->settings[i]->key, &e);
         if (row == NULL || cluster_setting_check(row, settings->settings[i]->value, &s, &e) != OK) {
             text_format(c->problem, sizeof(c->problem), "%s", e.text);

@@ -31,7 +31,8 @@ struct cluster_config {
     uint32_t level;                  /* the cluster's feature level, as far as this node has read */
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;
-    uint64_t delay_max_ms;
+    uint64_t delay_max_ms, lag_max_ms, interval_min_ms;
+    bool paused;
     enum failover_mode mode; /* not known before the first settings are read */
     char problem[200];       /* about a setting that could not be taken; empty = none */
 };

@@ -197,7 +197,9 @@ static void problems(const struct judged *j, const Mq__FeedStatus *s)
         while (!alike(s->problems[first], s->problems[i])) {
             first++;
         }
-        if (first == i) {
+        bool fenced = s->problems[i]->kind == PROBLEM_DOVECOT &&
+                      record_feed_problem(s, PROBLEM_FENCED) != NULL;
+        if (first == i && !fenced) {
             problem(j, s, s->problems[i]);
         }
     }

@@ -5,35 +5,21 @@
 const char *finding_name(enum finding_kind kind)
 {
     static const char *const names[FINDING_KINDS] = {
-        "TWO_LEADERS",   "DIVERGENCE",
-        "SUPERSEDED",    "OLD_CLUSTER",
-        "WENT_BACK",     "NO_QUORUM",
-        "SITE_DOWN",     "WITNESS_DOWN",
-        "DC_LINK_CUT",   "ASYMMETRIC",
-        "SOLE_SITE",     "WRITES_REFUSED",
-        "DISK_EMPTY",    "REVOKED",
-        "NODE_FROZEN",   "NODE_DOWN",
-        "MEMBER_CHANGE", "SUSPENDED",
-        "DRAINED",       "NODE_UNHEARD",
-        "UNCONFIRMED",   "LINK_CUT",
-        "STARTING",      "QUORUM_LOST",
-        "NO_LEADER",     "QUORUM_MARGIN",
-        "AMNESIA",       "OUTDATED",
-        "REPLICA_STATE", "NODE_STATE",
-        "DISK_LOW",      "TABLE_FULL",
-        "SLOW_DISK",     "CROWDED",
-        "LAG",           "CERT_RELOAD",
-        "CERT_EXPIRES",  "CLOCK_OFFSET",
-        "FLAPPING",      "STALE_LEADER",
-        "DURABILITY",    "LEADER_MOVED",
-        "AWAY",          "STALLED",
-        "LEVEL",         "UNSEALED",
-        "FEED_SILENT",   "FEED_SWEEP_LATE",
-        "FEED_WINDOW",   "",
-        "FEED_PROBLEMS", "COPY_BEHIND",
-        "MAIL_ONCE",     "MAIL_UNKNOWN",
-        "HOME_DOWN",     "HELD",
-        "DELETED",
+        "TWO_LEADERS",   "DIVERGENCE",      "SUPERSEDED",   "OLD_CLUSTER",
+        "WENT_BACK",     "NO_QUORUM",       "SITE_DOWN",    "WITNESS_DOWN",
+        "DC_LINK_CUT",   "ASYMMETRIC",      "SOLE_SITE",    "WRITES_REFUSED",
+        "DISK_EMPTY",    "REVOKED",         "NODE_FROZEN",  "NODE_DOWN",
+        "MEMBER_CHANGE", "SUSPENDED",       "DRAINED",      "NODE_UNHEARD",
+        "UNCONFIRMED",   "LINK_CUT",        "STARTING",     "QUORUM_LOST",
+        "NO_LEADER",     "QUORUM_MARGIN",   "AMNESIA",      "OUTDATED",
+        "REPLICA_STATE", "NODE_STATE",      "DISK_LOW",     "TABLE_FULL",
+        "SLOW_DISK",     "CROWDED",         "LAG",          "CERT_RELOAD",
+        "CERT_EXPIRES",  "CLOCK_OFFSET",    "FLAPPING",     "STALE_LEADER",
+        "DURABILITY",    "LEADER_MOVED",    "AWAY",         "STALLED",
+        "LEVEL",         "UNSEALED",        "FAILING_OVER", "FAILED_OVER",
+        "FEED_SILENT",   "FEED_SWEEP_LATE", "FEED_WINDOW",  "",
+        "FEED_PROBLEMS", "COPY_BEHIND",     "MAIL_ONCE",    "MAIL_UNKNOWN",
+        "HOME_DOWN",     "UNARMED",         "HELD",         "DELETED",
     };
     return names[kind];
 }
@@ -92,10 +78,18 @@ bool findings_have(const struct findings *f, enum finding_kind kind)
     return false;
 }
 
+static bool is_failover(const struct finding *f)
+{
+    return f->kind == FINDING_FAILING_OVER || f->kind == FINDING_FAILED_OVER;
+}
+
 static bool before(const struct finding *a, const struct finding *b)
 {
     if (a->severity != b->severity) {
         return a->severity > b->severity;
+    }
+    if (is_failover(a) != is_failover(b)) { /* it says what the users feel of its causes */
+        return is_failover(a);
     }
     if (a->kind != b->kind) {
         return a->kind < b->kind;

@@ -57,11 +57,13 @@ enum finding_kind {
     FINDING_STALE_LEADER, /* one of an older term that does not know it yet: harmless */
     FINDING_DURABILITY,   /* answers no longer wait for a second site */
     FINDING_LEADER_MOVED,
-    FINDING_AWAY,        /* a shard is led from another site than it prefers */
-    FINDING_STALLED,     /* a node stood still for a while */
-    FINDING_LEVEL,       /* all nodes are upgraded, and the cluster may use what is new */
-    FINDING_UNSEALED,    /* a witness can read mail shards: data nodes lack the key of the log */
-    FINDING_FEED_SILENT, /* this kind and the later ones are not about the cluster itself */
+    FINDING_AWAY,         /* a shard is led from another site than it prefers */
+    FINDING_STALLED,      /* a node stood still for a while */
+    FINDING_LEVEL,        /* all nodes are upgraded, and the cluster may use what is new */
+    FINDING_UNSEALED,     /* a witness can read mail shards: data nodes lack the key of the log */
+    FINDING_FAILING_OVER, /* this kind and the later ones are not about the cluster itself */
+    FINDING_FAILED_OVER,
+    FINDING_FEED_SILENT,
     FINDING_FEED_SWEEP_LATE,
     FINDING_FEED_WINDOW,
     FINDING_FEED_PROBLEM,  /* a feed reports it; the id comes from proto/words.h */
@@ -70,6 +72,7 @@ enum finding_kind {
     FINDING_MAIL_ONCE,
     FINDING_MAIL_UNKNOWN,
     FINDING_HOME_DOWN,
+    FINDING_UNARMED,
     FINDING_HELD,    /* mail was lost by accident, and the copies keep it */
     FINDING_DELETED, /* a user has deleted much mail */
     FINDING_KINDS

@@ -66,7 +66,7 @@ static void judge_store(const struct observation *o, const Mq__StatusView *v,
         feed != NULL ? record_feed_problem(feed->status, PROBLEM_DOVECOT) : NULL;
     uint64_t ms =
         dovecot != NULL ? record_ms_since(v, dovecot->since_ms) : silence_ms(o, v, x, feed);
-    if (ms <= v->delay_max_ms) {
+    if (ms <= v->delay_max_ms || findings_have(f, FINDING_FAILING_OVER)) {
         return;
     }
     bool sure = dovecot != NULL && !feed->silent;

@@ -4,6 +4,7 @@
 #include "node/health/changes.h"
 #include "node/health/condition.h"
 #include "node/health/deleted.h"
+#include "node/health/failover.h"
 #include "node/health/failure.h"
 #include "node/health/feeds.h"
 #include "node/health/holders.h"
@@ -23,7 +24,7 @@ static void headline(struct verdict *v)
         return;
     }
     sentence_add(&s, "%s", worst->id);
-    if (worst->since_ms != AGE_UNKNOWN && worst->kind < FINDING_FEED_SILENT) {
+    if (worst->since_ms != AGE_UNKNOWN && worst->kind < FINDING_FAILING_OVER) {
         sentence_add(&s, " for %s", span_format(worst->since_ms, span));
     }
     sentence_add(&s, ": %s", worst->text);
@@ -69,8 +70,8 @@ static void summarize(struct verdict *v)
 {
     struct sentence s;
     bool well = v->findings.severity <= SEVERITY_BLUE;
-    bool users_first =
-        v->findings.severity == SEVERITY_RED && v->findings.items[0].kind >= FINDING_FEED_SILENT;
+    bool users_first = v->findings.severity >= SEVERITY_ORANGE &&
+                       v->findings.items[0].kind >= FINDING_FAILING_OVER;
     v->mail_told = v->mail.severity > (well ? SEVERITY_OK : SEVERITY_BLUE);
     v->summary_severity = severity_higher(v->findings.severity, v->mail.severity);
     sentence_init(&s, v->summary, sizeof(v->summary));
@@ -89,6 +90,7 @@ void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struc
     struct mail_sums sums;
     mail_sums_read(view, &sums);
     feeds_judge(view, &sums, &v->findings);
+    failover_judge(view, &sums, &v->findings);
     homes_judge(o, view, &sums, &v->findings);
     deleted_judge(o, &v->findings);
     findings_sort(&v->findings);

@@ -16,5 +16,6 @@ contains() {
     contains mailquorumd node 'mailhost|ctl|tests'
     contains mq-replay node 'mailhost|ctl|tests'
     contains mailfeed mailhost 'node|raft|storage|ctl|tests'
+    contains mailguard mailhost/guard 'node|raft|storage|ctl|tests|gen|mailhost/(base|helper)'
     contains clusterctl ctl 'node|raft|storage|mailhost|tests'
-} | verdict 4
+} | verdict 5

@@ -61,7 +61,9 @@ prepare() {
             done ;;
         linked)
             mkdir ../b/bin
-            for program in mailquorumd:node mq-replay:node mailfeed:mailhost clusterctl:ctl; do
+            for program in mailquorumd:node mq-replay:node mailfeed:mailhost clusterctl:ctl \
+                mailguard:mailhost/guard; do
+                mkdir -p "${program#*:}"
                 add "${program#*:}/${program%:*}.c" 'int a;'
                 # shellcheck disable=SC2086 # a list of files
                 gcc -g -r "${program#*:}/${program%:*}.c" ${ALSO:-} -o "../b/bin/${program%:*}"

@@ -28,6 +28,9 @@ has() { grep -qxF "$2" "$units/$1" || echo "packaging/systemd/$1.in:1: no line $
     exposure mailquorumd-backup.service 20
     exposure mailfeed.service 20
     exposure mailfeed-helper@.service 20
+    exposure mailguard.service 20
+    has mailguard.service Restart=always
+    has mailguard.service WatchdogSec=2 # PAIR_WAIT_MS covers it
     for unit in mailquorumd.service mailfeed.service; do
         for line in Type=notify 'RestartPreventExitStatus=64 78' Restart=on-failure \
             TimeoutStopSec=90 LimitCORE=0 NoNewPrivileges=yes; do

@@ -42,6 +42,7 @@ class Dovecot(Process):
         self.config_file, self.users_file = self.dir / "dovecot.conf", self.dir / "users"
         self.homes, self.kept = self.dir / "home", self.dir / "kept"
         self.before_start = lambda: None  # a Feed runs `mailfeed configure` here
+        self.init = None  # a Guard puts the words here that start Dovecot in its cgroup
         self.users = []
         self._userdb_fields = {}
         self._passwd_time = 0
@@ -55,8 +56,9 @@ class Dovecot(Process):
         print(f"{self.name} starts: {self.version}, {self.format}")
         # After a kill, the old pid may belong to another process, and Dovecot would not start.
         (self.dir / "run/master.pid").unlink(missing_ok=True)
-        self.spawn(self.program("dovecot"), "-F", "-c", self.config_file)
-        self.wait_for_port(self.imap_port, self.address)
+        self.spawn(*self.init or (), self.program("dovecot"), "-F", "-c", self.config_file)
+        if new_users or not self.init:  # an armed host starts it only with a lease
+            self.wait_for_port(self.imap_port, self.address)
 
     def write_config(self):
         texts = [part(self) if callable(part) else part for part in

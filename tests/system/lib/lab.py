@@ -47,6 +47,7 @@ class Lab:
         self.dir = Path(tempfile.mkdtemp(prefix="mq.", dir="/tmp"))
         self.dir.chmod(0o711)  # Dovecot and Postfix have users of their own
         self.processes = []
+        self.cleanups = []  # functions that run when all processes have ended
         self._ports = random.SystemRandom().sample(PORTS, len(PORTS))
 
     def port(self):
@@ -68,6 +69,8 @@ class Lab:
     def close(self, failed):
         crashes = [f"{each.name} has crashed." for each in self.processes if each.has_crashed()]
         self.burn(self.processes)
+        for cleanup in self.cleanups:
+            cleanup()
         if failed or crashes:
             for process in self.processes:
                 process.show_log()

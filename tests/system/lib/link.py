@@ -30,6 +30,9 @@ class Link(Process):
                    *routes)
         eventually(lambda: "ready" in self.log())
 
+    def routes(self):
+        return list(self._routes)
+
     def cut(self, routes="*"):
         """Resets the connections, and refuses new ones."""
         self.command("cut", routes)

@@ -11,6 +11,7 @@ from lib import routing
 from lib.cluster import FIVE_NODES
 from lib.dovecot import FORMATS, Dovecot, versions
 from lib.feed import Feed
+from lib.guard import Guard
 from lib.postfix import Postfix
 from lib.wait import eventually
 
@@ -21,13 +22,15 @@ class Site:
         self.dovecot = Dovecot(cluster.lab, name)
         self.postfix = Postfix(cluster.lab, name, self.dovecot)
         self.feed = Feed(cluster, name, self.dovecot)
+        self.guard = Guard(self)
         # Clients and the other site dial these ports.
         self.imap_port, self.pop3_port = self.dovecot.imap_port, self.dovecot.pop3_port
         self.smtp_port, self.copy_port = self.postfix.smtp_port, self.feed.copy_port
 
     def burn(self):
         """Kills the mail host and the nodes of this site at one moment. The disks stay."""
-        everything = [self.feed, self.dovecot, self.postfix, *self.cluster.nodes_at(self.name)]
+        everything = [self.feed, self.dovecot, self.guard, self.postfix,
+                      *self.cluster.nodes_at(self.name)]
         self._burnt = [process for process in everything if process.is_running()]
         self.cluster.lab.burn(self._burnt)
 
@@ -86,7 +89,7 @@ class Sites:
         paired    the feeds copy from the start; otherwise they wait for pair()
         delay_ms  the sites talk through the link, which delays each direction so long
         settings  more settings for all nodes
-        mode      the hosts can route, and failover.mode is "observe" or "manual". It needs root
+        mode      the hosts can route, and failover.mode has this value. It needs root
         """
         link = None if delay_ms is None else self.link
         self.cluster.create(nodes, settings, link=link)
@@ -100,6 +103,8 @@ class Sites:
         for site, other in ways:
             site.dovecot.format = format or site.dovecot.format
             site.dovecot.config.append(dovecot or "")
+            if mode == "auto":
+                site.guard.start()
             site.dovecot.start(*users)
             if postfix:
                 site.postfix.start()
@@ -115,17 +120,22 @@ class Sites:
             site.feed.start()
         for site in self:  # Dovecot drops its hints until then
             eventually(lambda: site.feed.events("feed.started"))
-        if mode == "manual":
+        if mode in ("manual", "auto"):
             self.set_mode(mode)
 
     def set_mode(self, mode):
         """Returns when each Dovecot follows the mode, and takes mail for all users."""
         self.cluster.change(f"config set failover.mode {mode}", confirm="failover.mode")
         for site in self:
-            eventually(lambda: routing.is_in_force(site, mode))
+            eventually(lambda: routing.is_in_force(site, mode.replace("auto", "manual")))
         for site in self:  # a user without mail gets a home only now
             for user in site.dovecot.users:
                 eventually(lambda: routing.answer_of_lmtp(user, site), equals=250)
+        if mode == "auto":
+            eventually(self.stage, equals="armed")
+
+    def stage(self):
+        return self.cluster.ask("explain")["pairs"][0]["stage"]
 
     def pair(self):
         addresses = " ".join(f"{site.name}@localhost:{site.copy_port}" for site in self)

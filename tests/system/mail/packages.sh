@@ -220,7 +220,8 @@ mail_is_known() {
 # the package files that were copied there.
 left() {
     on "$1" "find / -xdev \( -path /proc -o -path /sys -o -path /var/tmp -o -path /var/log -o -path /root \) -prune -o \
-        \( -name '*mailquorum*' -o -name '*mailfeed*' -o -name 'clusterctl*' \) -print; getent passwd mailquorum mailfeed; \
+        \( -name '*mailquorum*' -o -name '*mailfeed*' -o -name '*mailguard*' -o \
+        -name 'clusterctl*' \) -print; getent passwd mailquorum mailfeed; \
         dpkg-query -W -f '\${Package} \${Status}\n' mailquorumd mailfeed clusterctl 2>/dev/null | grep -v 'not-installed\|unknown ok'"
 }
 

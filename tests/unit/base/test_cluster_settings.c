@@ -21,7 +21,8 @@ static void every_row_is_found_by_its_key_and_takes_its_default(void)
             row->row.type != SETTING_TYPE_CHOICE) {
             setting_number_format(&row->row, row->row.max, text, sizeof(text));
             CHECK_OK(cluster_setting_check(row, text, NULL, &e));
-            CHECK(cluster_setting_check(row, "0", NULL, &e) != OK);
+            bool has_off = strcmp(key, "failover.interval_min") == 0;
+            CHECK_EQ(cluster_setting_check(row, "0", NULL, &e) == OK, has_off);
         }
     }
 }

@@ -193,25 +193,27 @@ static void a_forgotten_home_ends_and_the_next_one_has_a_higher_generation(void)
 
 /* ---- moves ---- */
 
-static enum status set_home(struct rig *r, const char *store, uint64_t generation,
-                            const char *old_host)
+static enum status order(struct rig *r, const char *store, uint64_t generation, Mq__HomeSet how)
 {
     RIG_COMMAND(c, HOME_SET, home_set, Mq__HomeSet, MQ__HOME_SET__INIT);
     c_home_set.user = (char *)(uintptr_t) "ada";
     c_home_set.store = (char *)(uintptr_t)store;
     c_home_set.generation = generation;
-    c_home_set.old_host = (char *)(uintptr_t)old_host;
+    c_home_set.old_host = how.old_host != NULL ? how.old_host : c_home_set.old_host;
+    c_home_set.repair = how.repair;
+    c_home_set.planned = how.planned;
     return rig_run(r, &c);
+}
+
+static enum status set_home(struct rig *r, const char *store, uint64_t generation,
+                            const char *old_host)
+{
+    return order(r, store, generation, (Mq__HomeSet){.old_host = (char *)(uintptr_t)old_host});
 }
 
 static enum status rejoin(struct rig *r, const char *store, uint64_t generation)
 {
-    RIG_COMMAND(c, HOME_SET, home_set, Mq__HomeSet, MQ__HOME_SET__INIT);
-    c_home_set.user = (char *)(uintptr_t) "ada";
-    c_home_set.store = (char *)(uintptr_t)store;
-    c_home_set.generation = generation;
-    c_home_set.repair = REPAIR_RESTORE;
-    return rig_run(r, &c);
+    return order(r, store, generation, (Mq__HomeSet){.repair = REPAIR_RESTORE});
 }
 
 static enum status repaired(struct rig *r, const char *store, uint64_t repair_ms)
@@ -337,6 +339,37 @@ static void one_command_moves_the_users_of_a_store_that_the_plan_has_shown_or_no
     CHECK_OK(move_store(&r, "copy", "a1b1", "off")); /* said twice */
     CHECK_OK(move_store(&r, "home", "b1", ""));      /* taken back for those who still wait */
     CHECK_STR_EQ(users_of(&r, "copy"), "ada cy ");
+    rig_check_digest(&r);
+    rig_close(&r);
+}
+
+static enum status take_over(struct rig *r, uint64_t cluster, uint64_t number)
+{
+    Mq__UserFence takeover = MQ__USER_FENCE__INIT;
+    RIG_COMMAND(c, HOME_MOVE, home_move, Mq__HomeMove, MQ__HOME_MOVE__INIT);
+    takeover.cluster = cluster;
+    takeover.term = number;
+    c_home_move.store = (char *)(uintptr_t) "home";
+    c_home_move.to = (char *)(uintptr_t) "copy";
+    c_home_move.takeover = &takeover;
+    return rig_run(r, &c);
+}
+
+static void a_shard_follows_each_takeover_once(void)
+{
+    struct rig r;
+    open_three_users(&r);
+    CHECK_OK(take_over(&r, 1, 7));
+    CHECK_STR_EQ(users_of(&r, "copy"), "ada bo cy ");
+    CHECK_OK(move_store(&r, "home", "a1b1", ""));
+    CHECK_OK(take_over(&r, 1, 7));
+    CHECK_OK(take_over(&r, 1, 6));
+    CHECK_STR_EQ(home(&r), "home 2");
+    CHECK_OK(take_over(&r, 2, 3)); /* a restored cluster counts anew */
+    CHECK_STR_EQ(home(&r), "home 2 > copy");
+    CHECK_OK(set_home(&r, "copy", 2, "I have seen what is missing"));
+    CHECK_OK(take_over(&r, 2, 4));
+    CHECK_STR_EQ(home(&r), "home 3 > copy");
     rig_check_digest(&r);
     rig_close(&r);
 }
@@ -476,12 +509,7 @@ static void a_plan_is_taken_back_and_a_late_confirmation_is_refused(void)
 
 static enum status switch_over(struct rig *r, const char *store, uint64_t generation)
 {
-    RIG_COMMAND(c, HOME_SET, home_set, Mq__HomeSet, MQ__HOME_SET__INIT);
-    c_home_set.user = (char *)(uintptr_t) "ada";
-    c_home_set.store = (char *)(uintptr_t)store;
-    c_home_set.generation = generation;
-    c_home_set.planned = true;
-    return rig_run(r, &c);
+    return order(r, store, generation, (Mq__HomeSet){.planned = true});
 }
 
 static enum status says(struct rig *r, const char *store, enum home_word word, uint64_t generation)
@@ -1007,6 +1035,7 @@ CHECK_MAIN
     RUN(a_forgotten_home_ends_and_the_next_one_has_a_higher_generation);
     RUN(a_home_moves_when_the_feed_of_the_next_one_confirms);
     RUN(one_command_moves_the_users_of_a_store_that_the_plan_has_shown_or_nobody);
+    RUN(a_shard_follows_each_takeover_once);
     RUN(users_who_are_moving_already_do_not_make_the_move_of_a_store_stale);
     RUN(one_query_says_what_the_stores_have_of_many_users);
     RUN(after_a_move_the_old_home_removes_nothing);

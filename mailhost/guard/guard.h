@@ -1,0 +1,43 @@
+/* mailguard stops the mail server of this host when its lease has ended, so that the partner may
+ * take its users (docs/design/failover.md). It runs as root, and knows neither network nor TLS.
+ *
+ *   the feed orders "serve until" (guard_message.h) -> no later order comes -> each process of the
+ *   cgroups is killed, again and again -> an order comes -> the start command runs
+ *
+ * Only an armed guard does that. All that it knows is in files, so a guard that has crashed goes on
+ * where it was, and `mailguard check` needs no guard that runs:
+ *
+ *   STATE/armed    exists while it is armed; synced
+ *   RUN/syncing    exists until that is so
+ *   RUN/lease      the end of the lease
+ *   RUN/forced     the end of `mailguard serve`
+ *   RUN/stopped    exists when the mail server must be started with the next lease */
+#ifndef MQ_MAILHOST_GUARD_GUARD_H
+#define MQ_MAILHOST_GUARD_GUARD_H
+
+#include <stdbool.h>
+
+#include "base/error.h"
+#include "mailhost/guard/guard_message.h"
+
+#define GUARD_STATE_DIRECTORY "/var/lib/mailguard"
+#define GUARD_TICK_MS         100u
+#define GUARD_IDLE_MS         500u  /* instead, while it is not armed */
+#define GUARD_STOP_MS         8000u /* so long a guard that must end waits to be disarmed */
+
+struct guard_options {       /* all borrowed */
+    const char *state, *run; /* directories */
+    const char *user;        /* of the feed */
+    const char *start;       /* for the shell; NULL: none */
+    char *const *cgroups;    /* as cgroup.h names them; NULL ends the list */
+};
+
+/* Runs until SIGTERM or SIGINT. A guard that is still armed then fences before it returns. An error
+ * comes only from the start: BUSY if another guard runs, NOT_FOUND, or the status of an errno. */
+enum status guard_run(const struct guard_options *o, struct error *e);
+/* May the mail server start now? If not, the guard starts it with the next lease. */
+bool guard_check(const struct guard_options *o);
+/* The host serves without a lease for so long; 0 ends that. The status of an errno. */
+enum status guard_force(const struct guard_options *o, uint64_t for_ms, struct error *e);
+
+#endif

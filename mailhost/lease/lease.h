@@ -1,0 +1,67 @@
+/* Gets this host its lease, and brings it to the guard (mailhost/guard/guard.h). A handle; one in
+ * each feed. It does nothing on a host without [routing] hosts. lease_plan.h has the rules.
+ *
+ *   each second   it asks the quorum, and says how this host is. It asks the partner, too
+ *   an answer     goes to the guard at once, and a new place goes to the file of the homes
+ *
+ * No question is repeated: the next one follows. A feed that stops first asks the quorum to disarm
+ * its pair, for at most LEASE_STOP_MS. */
+#ifndef MQ_MAILHOST_LEASE_LEASE_H
+#define MQ_MAILHOST_LEASE_LEASE_H
+
+#include "mailhost/copy/homes.h"
+#include "mailhost/lease/lease_plan.h"
+#include "mailhost/lease/promise.h"
+
+#define LEASE_ANSWER_MS      1500u
+#define LEASE_HURRY_MS       200u   /* between two questions, while the stage is about to change */
+#define LEASE_REST_MS        10000u /* instead, in the mode `manual` */
+#define LEASE_UNANSWERED_MAX 4u     /* seconds; a guard that is silent longer is not trusted */
+#define LEASE_OUTSIDE_MS     3000u  /* so long after its end a Dovecot may seem to answer */
+#define LEASE_STOP_MS        5000u
+
+/* How the rest of the feed is. */
+struct lease_host {
+    bool routes;         /* it has passed its trial, and each user has a route */
+    bool denies;         /* its map can keep a user out */
+    bool mapped;         /* the map has all moves that were ordered before lease.seen_loop_ms */
+    bool sick;           /* Dovecot does not answer */
+    uint64_t answers_ms; /* Dovecot has answered after this time of the loop */
+};
+
+struct lease {
+    /* Set by the owner before; borrowed. */
+    const struct feed_config *config;
+    struct homes *homes;
+    struct problems *problems;
+    struct promise promise;
+    struct lease_host host; /* the owner keeps it up to date */
+
+    struct lease_state state;
+    uint64_t seen_loop_ms; /* as state.seen_ms, by the clock of the loop */
+    struct call call;
+    uint64_t told_done; /* HostLeaseAsk.done of the last question */
+    /* These times are those of clock_boot_ms(). */
+    uint64_t asked_ms, promise_ms, ordered_ms, ticked_ms;
+    uint64_t heard_ms, partner_ms; /* the last grant of anybody; the partner's last question */
+    uint64_t stop_ms;              /* 0: the feed runs */
+    uint64_t sick_ms;              /* how long, without the time behind the fence */
+    uint64_t unseen_ms; /* loop time since when the guard sees no Dovecot; 0: it sees one */
+    int guard;          /* -1: not connected */
+    unsigned unanswered;
+    struct guard_report report;
+};
+
+void lease_start(struct lease *l);
+/* To be called often. */
+void lease_tick(struct lease *l);
+/* The feed of this store asks for a promise. Returns the answer. */
+bool lease_promises(struct lease *l, const char *to);
+/* May the mode `auto` begin? */
+bool lease_can_fence(const struct lease *l);
+/* Begins the end. Returns true when the feed may close; until then it must be called again. */
+bool lease_stop(struct lease *l);
+/* The memory stays until the loop has run out. */
+void lease_close(struct lease *l);
+
+#endif

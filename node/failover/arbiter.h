@@ -1,0 +1,43 @@
+/* Carries out what pair_plan.h decides. A handle; one in each node. Each data node gathers the
+ * facts, so that it can explain them. Only the leader of the directory acts:
+ *
+ *   a new stage   one SettingSet, which the directory refuses if any setting has changed since
+ *   TAKEN         one HomeMove for each shard. A shard follows it once, whoever sends it
+ *
+ * After any failure the next look finds what is left to do. So the next leader goes on. */
+#ifndef MQ_NODE_FAILOVER_ARBITER_H
+#define MQ_NODE_FAILOVER_ARBITER_H
+
+#include "node/failover/grants.h"
+#include "node/failover/pair_words.h"
+#include "node/failover/pairs.h"
+
+struct arbiter_order {    /* of one shard */
+    uint64_t asked, done; /* numbers of takeovers; asked 0: nothing is under way */
+};
+
+struct arbiter {
+    struct grants grants; /* the owner sets its service; all else is zero at first */
+    uint64_t started_ms, looked_ms;
+    uint64_t sturdy_ms[PAIRS_MAX]; /* when the quorum last could lose one of these two sites */
+    struct arbiter_order orders[PAIRS_MAX][SHARDS_MAX];
+    bool writes;
+};
+
+void arbiter_tick(struct arbiter *a, uint64_t now_ms);
+
+struct arbiter_view {
+    Mq__PairView *pointers[PAIRS_MAX];
+    struct arbiter_row {
+        struct pair pair;
+        Mq__PairView view;
+        char *stores[2];
+        Mq__Predicate conditions[PAIR_CONDITIONS], *pointers[PAIR_CONDITIONS];
+        char texts[PAIR_CONDITIONS][PAIR_WORDS_SIZE];
+    } rows[PAIRS_MAX];
+};
+
+/* Gives the status its pairs, which it then borrows from `room`. */
+void arbiter_explain(const struct arbiter *a, struct arbiter_view *room, Mq__StatusView *status);
+
+#endif

@@ -1,0 +1,85 @@
+"""A site burns in the mode `auto`. Nobody types anything, and its users read on."""
+import re
+import threading
+import time
+
+import pytest
+
+from lib.cluster import FIVE_NODES, THREE_NODES
+from lib.front_end import FrontEnd
+from lib.routing import answer_of_lmtp
+from lib.wait import eventually
+
+BO = "bo@shanghai.test"
+FOLDERS = (".Sent", ".Drafts", ".Trash", ".Work")
+pytestmark = pytest.mark.root
+
+
+def seconds_to_login(clients, door, since):
+    """Each client tries once a second, as a mail program does."""
+    def tries(client):
+        eventually(lambda: client.logs_in(door), seconds=600)
+        waits.append(time.monotonic() - since)
+
+    waits = []
+    threads = [threading.Thread(target=tries, args=(client,)) for client in clients]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert len(waits) == len(clients)
+    return sorted(waits)
+
+
+@pytest.mark.seconds(150, full=1800)
+def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, full):
+    users = [f"u{n}@beijing.test" for n in range(2000 if full else 2)]
+    at_work = [ledger.client(user) for user in users[::10]]
+    for user in users:
+        for folder in ("", *FOLDERS[:4 if full else 1]):
+            ledger.client(user).gets_files(at=beijing, directory=folder)
+    sites.start(*users, BO, format="maildir", postfix=True, delay_ms=15, mode="auto",
+                nodes=FIVE_NODES if full else THREE_NODES)
+    for site in sites:
+        cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}")
+    door = FrontEnd(sites)
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=0, seconds=1800)
+    for client in at_work:
+        client.appends(at=door)
+        client.reads(at=door)
+    sites.wait_until_read_back(at_work[-1].user)
+    eventually(lambda: sites.stage() == "armed" and cluster.severity() in ("ok", "blue"))
+
+    beijing.feed.freeze()
+    anna = at_work[0]
+    stranded = anna.appends(at=door, count=2)
+    anna.reads(at=door)
+    beijing.burn()
+    fire = time.monotonic()
+    assert answer_of_lmtp(anna.user, shanghai) == 451
+    anna.gets_mail(at=shanghai)  # it waits in the queue
+    waits = seconds_to_login(at_work, door, fire)
+    eventually(lambda: "FAILED_OVER" in cluster.findings(), seconds=600)
+    all_open = time.monotonic() - fire
+    print(f"First login after {waits[0]:.1f} s, last after {waits[-1]:.1f} s. "
+          f"All users are open after {all_open:.1f} s.")
+    print(cluster.ctl("status", code=None).stdout, cluster.ctl("explain", code=None).stdout)
+    eventually(lambda: ledger.lost(door), equals=[(anna.user, id) for id in sorted(stranded)])
+    anna.appends(at=door)
+    advice = eventually(lambda: cluster.findings()["FAILED_OVER"])["hint"]
+    assert not shanghai.guard.has_killed()
+
+    # Its Dovecot starts only with the new map, so its first session goes to Shanghai.
+    beijing.come_back()
+    eventually(lambda: anna.appends(at=beijing))
+    assert "MQ-ROUTE-SPLIT" not in beijing.feed.log()
+    eventually(lambda: ledger.lost(door), equals=[], seconds=200)
+    assert "failback beijing" in eventually(lambda: cluster.findings()["FAILED_OVER"])["hint"]
+    assert "interval_min" in eventually(lambda: cluster.findings()["UNARMED"])["text"]
+    cluster.change(re.search(r"clusterctl (failback \S+)", advice)[1], confirm="beijing")
+    assert [cluster.home_of(user) for user in (anna.user, BO)] == ["beijing", "shanghai"]
+    eventually(lambda: ledger.lost(door), equals=[])
+    assert ledger.doubled(door) == ledger.reused_numbers() == []
+    assert {id for _, id in ledger.renumbered()} == set(stranded)
+    print(cluster.ctl("events", code=None).stdout)
+    assert not full or (waits[0] <= 30 and waits[-1] <= 45 and all_open <= 90)
