@@ -141,6 +141,8 @@ dict set prefs colour blue --user anna
 dict set prefs number 7 --user anna
 dict inc prefs number 1 --user anna
 dict unset prefs colour --user anna
+pause
+resume
 op list
 config get
 config set limits.client_requests_max 4096 --confirm limits.client_requests_max --reason proof
