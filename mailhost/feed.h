@@ -31,8 +31,10 @@
 #include "mailhost/mailbox/stuck.h"
 #include "mailhost/mailbox/sweep.h"
 #include "mailhost/mailbox/turn.h"
+#include "mailhost/probe.h"
 #include "mailhost/queue/queue_set.h"
 #include "mailhost/resume.h"
+#include "mailhost/serving.h"
 #include "mailhost/takeover.h"
 #include "proto/net/loop.h"
 #include "proto/net/connection.h"
@@ -99,6 +101,8 @@ struct feed {
     struct readback readback;
     struct routes routes;
     struct lease lease;
+    struct probes probes;
+    struct serving serving;
     struct takeover takeover;
     struct handover handover;
     struct feed_counters counters;

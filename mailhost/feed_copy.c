@@ -478,17 +478,31 @@ static void start_lease(struct feed *f)
                               .problems = &f->problems,
                               .promise = {.loop = f->connections, .tls = &f->tls}};
     lease_start(&f->lease);
+    f->probes = (struct probes){.loop = f->loop, .config = &f->config, .problems = &f->problems};
+    f->serving = (struct serving){.loop = f->loop, .config = &f->config, .problems = &f->problems};
 }
 
 static void tick_lease(struct feed *f)
 {
     struct lease *l = &f->lease;
-    l->host.routes = routes_ready(&f->routes);
+    l->host.routes = routes_ready(&f->routes) && probes_pass(&f->probes);
+    l->host.probed = probes_have_passed(&f->probes);
     l->host.denies = routes_can_deny(&f->routes);
     l->host.mapped = l->state.place.lost && l->state.place.stage == PAIR_MOVED &&
                      l->seen_loop_ms != 0 && routes_written(&f->routes, l->seen_loop_ms);
-    l->host.sick = problem_find(&f->problems, PROBLEM_DOVECOT, "") != NULL;
+    l->host.sick =
+        problem_find(&f->problems, PROBLEM_DOVECOT, "") != NULL || probes_fail(&f->probes);
     lease_tick(l);
+}
+
+static enum serving_state serving_state(const struct feed *f)
+{
+    return lease_is_withheld(&f->lease)  ? SERVING_FENCED
+           : f->lease.host.sick          ? SERVING_SICK
+           : !f->lease.host.denies       ? SERVING_NO_MAP
+           : !routes_current(&f->routes) ? SERVING_OLD_MAP
+           : !f->lease.host.probed       ? SERVING_SICK
+                                         : SERVING_YES;
 }
 
 /* ---- the partner ---- */
@@ -682,7 +696,9 @@ void feed_copy_tick(struct feed *f)
         handover_tick(&f->handover);
     }
     routes_tick(&f->routes);
+    probes_tick(&f->probes, lease_is_withheld(&f->lease));
     tick_lease(f);
+    serving_tick(&f->serving, serving_state(f));
     for (unsigned to = 0; to < COPIES; to++) {
         f->copiers[to].orders_repairs = f->homes.mode >= MODE_MANUAL;
     }
@@ -703,6 +719,8 @@ void feed_copy_stop(struct feed *f)
     takeover_stop(&f->takeover);
     routes_stop(&f->routes);
     lease_close(&f->lease);
+    probes_stop(&f->probes);
+    serving_close(&f->serving);
     copier_stop(&f->copiers[COPY_PARTNER]);
     copier_stop(&f->copiers[COPY_THIRD]);
     gate_stop(&f->gate);

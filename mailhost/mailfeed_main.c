@@ -117,6 +117,8 @@ static int run(const struct feed_config *config, struct tls_context *tls, bool o
     if (f == NULL || loop == NULL || loop_init(loop, &feed_loop_ops, f) != OK) {
         return 1;
     }
+    /* The trial, two probes and name lookups may all wait for a dead site. A sync must not. */
+    setenv("UV_THREADPOOL_SIZE", "8", 0);
     int code = EXIT_CONFIG;
     if (feed_start(f, loop, config, tls, once, &e) != OK) {
         fprintf(stderr, "mailfeed: %s\n", e.text);

@@ -109,6 +109,11 @@ bool routes_can_deny(const struct routes *r)
     return is_routing(r) && r->tried >= TRIAL_ALONE;
 }
 
+bool routes_current(const struct routes *r)
+{
+    return r->first_version != 0 && r->small_version >= r->first_version;
+}
+
 bool routes_ready(const struct routes *r)
 {
     return r->tried == TRIAL_PASSED && r->writer.failures == 0 && r->count_ms != 0 &&
@@ -518,6 +523,9 @@ void routes_tick(struct routes *r)
         r->round_ms = r->count_ms = 0;
     }
     if (has_map(r) && r->mode != MODE_UNKNOWN) {
+        if (r->first_version == 0 && r->homes->watch.whole_ms != 0) {
+            r->first_version = ++r->version;
+        }
         write_map(r);
         drain(r);
         try_routes(r);

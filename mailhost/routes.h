@@ -60,6 +60,7 @@ struct routes {
     uint64_t small_ms;                /* the small file waits so long for it */
     uint64_t covered_version;         /* the small file needs no change up to this one */
     uint64_t round_ms;                /* when it is written again */
+    uint64_t first_version;           /* has what the record said when this feed began */
     uint64_t noted_ms, noted_version; /* of routes_written() */
     enum failover_mode mode;          /* the map is the same in `auto` and `manual` */
     uint64_t mode_version, mode_ms;   /* mode_ms: from then on it is in force, once it is written */
@@ -99,6 +100,8 @@ void routes_drain(struct routes *r, struct home_user *u);
 bool routes_drained(const struct routes *r, const struct home_user *u);
 /* Would the map keep a user out? */
 bool routes_can_deny(const struct routes *r);
+/* Has the map followed the record since this feed began? */
+bool routes_current(const struct routes *r);
 /* May the mode `manual` begin? */
 bool routes_ready(const struct routes *r);
 /* Do the files have all that the record had at this time of the loop? Ask until they have. */

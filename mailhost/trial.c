@@ -1,9 +1,7 @@
 #include "mailhost/trial.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -15,15 +13,7 @@
 #include "base/text.h"
 #include "mailhost/delivery_path.h"
 #include "mailhost/helper/map.h"
-
-#define POLL_MS   100
-#define IMAP_PORT 143u
-
-struct talk {
-    struct trial *trial;
-    int fd;
-    char line[PROBLEM_NAME_SIZE * 4]; /* the last one, or why none came */
-};
+#include "mailhost/talk.h"
 
 static bool fail(struct trial *t, enum problem_kind kind, enum problem_cause cause,
                  const char *first, const char *second)
@@ -33,70 +23,6 @@ static bool fail(struct trial *t, enum problem_kind kind, enum problem_cause cau
     text_format(t->outcome.names[0], PROBLEM_NAME_SIZE, "%s", first);
     text_format(t->outcome.names[1], PROBLEM_NAME_SIZE, "%s", second);
     return false;
-}
-
-/* ---- lines ---- */
-
-static bool give_up(struct talk *k, const char *why)
-{
-    text_format(k->line, sizeof(k->line), "%s", why);
-    return false;
-}
-
-static bool wait_for(struct talk *k, short event, uint64_t until_ms)
-{
-    while (!k->trial->canceled && clock_monotonic_ms(&clock_system) < until_ms) {
-        if (poll(&(struct pollfd){.fd = k->fd, .events = event}, 1, POLL_MS) > 0) {
-            return true;
-        }
-    }
-    return give_up(k, "no answer");
-}
-
-static bool read_line(struct talk *k, uint64_t until_ms)
-{
-    size_t n = 0;
-    for (char byte = 0; byte != '\n';) {
-        if (!wait_for(k, POLLIN, until_ms)) {
-            return false;
-        }
-        ssize_t got = read(k->fd, &byte, 1);
-        if (got <= 0) {
-            return give_up(k, got == 0 ? "the connection has ended" : strerrordesc_np(errno));
-        }
-        k->line[n] = byte;
-        n += byte != '\r' && byte != '\n' && n < sizeof(k->line) - 1;
-    }
-    k->line[n] = '\0';
-    return true;
-}
-
-static uint64_t deadline_ms(void)
-{
-    return clock_monotonic_ms(&clock_system) + TRIAL_ANSWER_MS;
-}
-
-/* A failure shows at the first read. */
-static void dial(struct talk *k, const char *address, unsigned port)
-{
-    struct sockaddr_in to = {AF_INET, htons((uint16_t)port), {inet_addr(address)}, {0}};
-    k->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    (void)connect(k->fd, (struct sockaddr *)&to, sizeof(to));
-}
-
-/* Returns the first digit of the reply (RFC 5321, 4.2), or 0. command: "" for the greeting. */
-static int say(struct talk *k, const char *command)
-{
-    uint64_t until_ms = deadline_ms();
-    if (command[0] != '\0') {
-        (void)send(k->fd, command, strlen(command), MSG_NOSIGNAL);
-    }
-    while (read_line(k, until_ms)) {
-        if (strlen(k->line) < 4 || k->line[3] != '-') {
-            return k->line[0] >= '2' && k->line[0] <= '5' ? k->line[0] - '0' : 0;
-        }
-    }
-    return 0;
 }
 
 /* ---- Postfix ---- */
@@ -122,12 +48,12 @@ static bool ask_postconf(struct trial *t, const char *directory, bool services,
     bool started = posix_spawn(&pid, argv[0], &actions, NULL, (char **)argv, environ) == 0;
     posix_spawn_file_actions_destroy(&actions);
     close(ends[1]);
-    struct talk k = {.trial = t, .fd = ends[0]};
-    uint64_t until_ms = deadline_ms();
-    while (read_line(&k, until_ms)) {
+    struct talk k = {.canceled = &t->canceled, .fd = ends[0]};
+    uint64_t until_ms = talk_deadline_ms();
+    while (talk_read_line(&k, until_ms)) {
         delivery_path_take(p, k.line);
     }
-    close(k.fd);
+    talk_close(&k);
     if (started && (t->canceled || clock_monotonic_ms(&clock_system) >= until_ms)) {
         kill(pid, SIGKILL);
     }
@@ -159,61 +85,62 @@ bool trial_postfix(struct trial *t)
 /* ---- Dovecot ---- */
 
 /* Returns the first digit of LMTP's answer to this recipient, or 0. */
-static int try_address(struct talk *k, const char *start, const char *word, const char *end)
+static int try_address(const struct feed_config *c, struct talk *k, const char *start,
+                       const char *word, const char *end)
 {
-    const struct feed_config *c = k->trial->config;
     char command[400];
     snprintf(command, sizeof(command), "RCPT TO:<%s%s%s>\r\n", start, word, end);
-    dial(k, feed_config_route(c, c->store)->address, MAP_LMTP_PORT);
-    int reply = say(k, "") == 2 && say(k, "LHLO mailquorum.invalid\r\n") == 2 &&
-                        say(k, "MAIL FROM:<>\r\n") == 2
-                    ? say(k, command)
+    talk_dial(k, feed_config_route(c, c->store)->address, MAP_LMTP_PORT);
+    int reply = talk_smtp(k, "") == 2 && talk_smtp(k, "LHLO mailquorum.invalid\r\n") == 2 &&
+                        talk_smtp(k, "MAIL FROM:<>\r\n") == 2
+                    ? talk_smtp(k, command)
                     : 0;
-    close(k->fd);
+    talk_close(k);
     return reply;
 }
 
-static int try_recipient(struct talk *k, const char *word)
+static int try_recipient(const struct feed_config *c, struct talk *k, const char *word)
 {
-    return try_address(k, MAP_TRIAL, word, MAP_TRIAL_DOMAIN);
+    return try_address(c, k, MAP_TRIAL, word, MAP_TRIAL_DOMAIN);
 }
 
 bool trial_refuses_user(struct trial *t, const char *user)
 {
-    struct talk k = {.trial = t};
-    return try_address(&k, "", user, strchr(user, '@') != NULL ? "" : MAP_TRIAL_DOMAIN) == 5;
+    struct talk k = {.canceled = &t->canceled};
+    return try_address(t->config, &k, "", user,
+                       strchr(user, '@') != NULL ? "" : MAP_TRIAL_DOMAIN) == 5;
 }
 
-static bool is_reached(struct talk *k, const char *store)
+static bool is_reached(const struct feed_config *c, struct talk *k, const char *store)
 {
-    int reply = try_recipient(k, store);
+    int reply = try_recipient(c, k, store);
     return reply == 2 || (reply == 5 && strncmp(k->line, "550", 3) == 0);
 }
 
 static bool serves(struct trial *t)
 {
     const struct feed_config *c = t->config;
-    struct talk k = {.trial = t};
-    return is_reached(&k, c->store) ||
+    struct talk k = {.canceled = &t->canceled};
+    return is_reached(t->config, &k, c->store) ||
            fail(t, PROBLEM_ROUTING, CAUSE_NO_LMTP, feed_config_route(c, c->store)->address, k.line);
 }
 
 static bool denies(struct trial *t)
 {
-    struct talk k = {.trial = t};
-    return try_recipient(&k, MAP_TRIAL_DENIED) == 4 ||
+    struct talk k = {.canceled = &t->canceled};
+    return try_recipient(t->config, &k, MAP_TRIAL_DENIED) == 4 ||
            fail(t, PROBLEM_ROUTING, CAUSE_NO_PROXY, k.line, "");
 }
 
 static bool reaches(struct trial *t, const struct route_host *host)
 {
-    struct talk k = {.trial = t};
-    if (!is_reached(&k, host->store)) {
+    struct talk k = {.canceled = &t->canceled};
+    if (!is_reached(t->config, &k, host->store)) {
         return fail(t, PROBLEM_PROXY, CAUSE_NONE, host->store, k.line);
     }
-    dial(&k, host->address, IMAP_PORT);
-    bool offers = read_line(&k, deadline_ms()) && strstr(k.line, " STARTTLS") != NULL;
-    close(k.fd);
+    talk_dial(&k, host->address, TALK_IMAP_PORT);
+    bool offers = talk_read_line(&k, talk_deadline_ms()) && strstr(k.line, " STARTTLS") != NULL;
+    talk_close(&k);
     return offers || fail(t, PROBLEM_PROXY, CAUSE_NO_IMAP, host->store, k.line);
 }
 
@@ -227,7 +154,7 @@ bool trial_dovecot(struct trial *t)
 bool trial_all(struct trial *t)
 {
     const struct feed_config *c = t->config;
-    struct talk k = {.trial = t};
+    struct talk k = {.canceled = &t->canceled};
     t->outcome.fault = 0;
     if (!trial_postfix(t) || !serves(t)) {
         return false;
@@ -239,7 +166,7 @@ bool trial_all(struct trial *t)
         }
     }
     const char *other = map_forged_host(c, c->store)->store;
-    int reply = try_recipient(&k, MAP_TRIAL_FORGED);
+    int reply = try_recipient(t->config, &k, MAP_TRIAL_FORGED);
     if (reply == 4 || !denies(t)) {
         return reply == 4;
     }

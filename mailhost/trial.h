@@ -16,8 +16,6 @@
 #include "mailhost/base/feed_config.h"
 #include "mailhost/base/problem.h"
 
-#define TRIAL_ANSWER_MS 10000u
-
 struct trial_outcome {
     enum problem_kind fault; /* 0: none. PROBLEM_ROUTING: of this host. Else PROBLEM_PROXY */
     enum problem_cause cause;

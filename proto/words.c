@@ -51,6 +51,11 @@ static const char *const problem_ids[] = {
     [PROBLEM_GUARD] = "MQ-GUARD-UNFIT",
     [PROBLEM_FENCED] = "MQ-GUARD-FENCED",
     [PROBLEM_FORCED] = "MQ-GUARD-FORCED",
+    [PROBLEM_PROBE] = "MQ-PROBE-DOVECOT",
+    [PROBLEM_PROBE_SMTP] = "MQ-PROBE-SMTP",
+    [PROBLEM_PROBE_PARTNER] = "MQ-PROBE-PARTNER",
+    [PROBLEM_PROBE_USER] = "MQ-PROBE-USER",
+    [PROBLEM_SERVING_PORT] = "MQ-ROUTE-SERVING",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -420,6 +425,27 @@ static const struct problem_row {
     {PROBLEM_FORCED, CAUSE_NONE,
      "root lets this host serve without a lease for another %d, so two hosts may serve one user",
      "keep the other mail host off. When a quorum is back, run on this one: mailguard serve 0s"},
+    {PROBLEM_PROBE, CAUSE_NONE, "nobody can log in there, because Dovecot does not greet: %n",
+     "look at the log of Dovecot on that host. If Dovecot hangs or has ended: systemctl restart "
+     "dovecot"},
+    {PROBLEM_PROBE, CAUSE_LOGIN, "logins fail there: %n",
+     "check the user database and the mail disk of that host. The log of Dovecot there has the "
+     "reason"},
+    {PROBLEM_PROBE, CAUSE_DELIVERY, "no mail can be delivered there: %n",
+     "check whether the mail disk of that host is full. The log of Dovecot there has the reason"},
+    {PROBLEM_PROBE_SMTP, CAUSE_NONE, "this host takes no mail, because Postfix does not greet: %n",
+     "look at the log of Postfix on that host. It must listen at the host's address in [routing] "
+     "hosts, or [probe] smtp_port must be 0"},
+    {PROBLEM_PROBE_PARTNER, CAUSE_NONE, "from here, the probe of the host of store %n fails: %n",
+     "check the ports 24 and 143 between the mail hosts, and that both have the same [probe] user"},
+    {PROBLEM_PROBE_PARTNER, CAUSE_SMTP, "from here, Postfix of store %n does not greet: %n",
+     "check [probe] smtp_port, and that this port is open between the mail hosts"},
+    {PROBLEM_PROBE_USER, CAUSE_NONE,
+     "logins and deliveries are not probed, because the probe user cannot be used: %n",
+     "check the account of [probe] user, and that the feed can read [probe] password_file"},
+    {PROBLEM_SERVING_PORT, CAUSE_NONE,
+     "load balancers take this host for dead, because the feed cannot listen at %n",
+     "the log of mailfeed has the reason. Free this port, or change [routing] serving"},
 };
 
 /* The row without a cause stands for causes that this version does not know. */
@@ -523,9 +549,11 @@ enum severity problem_severity(uint32_t kind, uint32_t mode)
 {
     bool of_routing = kind == PROBLEM_ROUTING || kind == PROBLEM_UNROUTED || kind == PROBLEM_SPLIT;
     return kind == PROBLEM_INBOX_REPLACED || kind == PROBLEM_DISK_FULL || kind == PROBLEM_FENCED ||
-                   kind == PROBLEM_FORCED || (of_routing && mode >= MODE_MANUAL)
+                   kind == PROBLEM_FORCED || kind == PROBLEM_PROBE ||
+                   (of_routing && mode >= MODE_MANUAL)
                ? SEVERITY_RED
-               : SEVERITY_YELLOW;
+           : kind == PROBLEM_PROBE_SMTP ? SEVERITY_ORANGE
+                                        : SEVERITY_YELLOW;
 }
 
 /* ---- states of nodes ---- */

@@ -64,6 +64,11 @@ enum problem_kind {
     PROBLEM_GUARD, /* it cannot fence this host */
     PROBLEM_FENCED,
     PROBLEM_FORCED,
+    PROBLEM_PROBE, /* of this host's Dovecot */
+    PROBLEM_PROBE_SMTP,
+    PROBLEM_PROBE_PARTNER,
+    PROBLEM_PROBE_USER,
+    PROBLEM_SERVING_PORT,
     PROBLEM_KINDS
 };
 
@@ -101,7 +106,10 @@ enum problem_cause {
     CAUSE_NO_IMAP,         /* names: the store, the answer */
     CAUSE_ANY_CERTIFICATE, /* names: the store */
     CAUSE_BEHIND,          /* the copy of the user was too far behind */
-    CAUSE_COPY = 64        /* + enum mail_end: how the copying of a user failed */
+    CAUSE_LOGIN,           /* of a probe, as the next two */
+    CAUSE_DELIVERY,
+    CAUSE_SMTP,
+    CAUSE_COPY = 64 /* + enum mail_end: how the copying of a user failed */
 };
 
 struct words {
@@ -112,8 +120,8 @@ struct words {
 
 void words_of_problem(const Mq__FeedProblem *t, struct words *out);
 /* Red: users have lost mail at their home, a copy is full, a host is fenced or runs without its
- * lease, or routing fails while the hosts route. Any other kind is yellow, also an unknown one.
- * mode: enum failover_mode. */
+ * lease, Dovecot fails a probe, or routing fails while the hosts route. Orange: Postfix does not
+ * greet. Any other kind is yellow, also an unknown one. mode: enum failover_mode. */
 enum severity problem_severity(uint32_t kind, uint32_t mode);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */

@@ -134,6 +134,16 @@ const struct setting feed_config_table[] = {
                    "where root keeps the map from which Dovecot learns the home of each user"),
     SETTING_STRING("routing", "guard", FEED, guard_socket, GUARD_RUN_DIRECTORY "/" GUARD_SOCKET,
                    "the socket of mailguard, which fences this host in the mode auto"),
+    SETTING_STRING("routing", "serving", FEED, serving, "",
+                   "address:port where load balancers ask GET /serving, or off; default: port 7413 "
+                   "of this host's address in [routing] hosts"),
+    SETTING_STRING("probe", "user", FEED, probe_user, "",
+                   "an account for probes of login and delivery, which [dovecot] exclude_users "
+                   "leaves out; default: only the IMAP greeting is probed"),
+    SETTING_STRING("probe", "password_file", FEED, probe_password_file, "",
+                   "file with the password of this account; only the feed's user should read it"),
+    SETTING_INTEGER("probe", "smtp_port", FEED, probe_smtp_port, "25", 0, 65535,
+                    "with a probe user, the port at which Postfix must greet; 0: none"),
     SETTING_CHOICE("postfix", "enabled", FEED, postfix_enabled, "auto", "auto|yes|no",
                    "follow the mail queue of this host's Postfix; auto: if it has one"),
     SETTING_LIST(
@@ -334,6 +344,33 @@ static enum status check_routing(struct feed_config *c, struct error *e)
     return s == OK ? check_path("[routing] directory", c->map_directory, e) : s;
 }
 
+/* A user whom the feed follows is served by one host only, and so cannot probe the other one. */
+static enum status check_probe(const struct feed_config *c, struct error *e)
+{
+    const char *user = c->probe_user;
+    char name[SETTING_ITEM_MAX];
+    if (user[0] == '\0') {
+        return OK;
+    }
+    if (c->routes_n == 0 || c->probe_password_file[0] == '\0') {
+        return error_set(e, STATUS_INVALID,
+                         "[probe] user: also set [probe] password_file and [routing] hosts");
+    }
+    if (user[strspn(user, OF_NAMES "_@")] != '\0') {
+        return error_set(e, STATUS_INVALID,
+                         "[probe] user: '%s' may have only letters, digits and . - _ @", user);
+    }
+    /* auth_username_format may take the domain away. */
+    snprintf(name, sizeof(name), "%.*s", (int)strcspn(user, "@"), user);
+    if (feed_config_follows(c, user) || feed_config_follows(c, name)) {
+        return error_set(e, STATUS_INVALID,
+                         "[probe] user: each host must serve this user itself. What to do: add "
+                         "'%s' to [dovecot] exclude_users, and run mailfeed configure",
+                         feed_config_follows(c, user) ? user : name);
+    }
+    return OK;
+}
+
 static enum status check_busy_hours(struct feed_config *c, struct error *e)
 {
     const struct copy_limits *busy = &c->busy_limits;
@@ -429,6 +466,7 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
     s = s == OK ? check_namespaces(c, e) : s;
     s = s == OK ? check_path("[copy] kept_directory", c->kept_directory, e) : s;
     s = s == OK ? check_routing(c, e) : s;
+    s = s == OK ? check_probe(c, e) : s;
     s = s == OK ? check_busy_hours(c, e) : s;
     if (s == OK && c->cluster_id[0] != '\0' && !uuid_parse(c->cluster_id, &c->cluster)) {
         s = error_set(e, STATUS_INVALID, "[feed] cluster_id: not 32 hex digits");

@@ -77,6 +77,9 @@ struct feed_config {
     unsigned routes_n;
     char route_ca[FEED_PATH_MAX], map_directory[FEED_PATH_MAX];
     char guard_socket[100];
+    char serving[128]; /* address:port, "off", or empty */
+    char probe_user[SETTING_ITEM_MAX], probe_password_file[FEED_PATH_MAX]; /* empty: none */
+    uint64_t probe_smtp_port;  /* 0: no SMTP is probed */
     struct folder_names names; /* no setting: the feed learns them from Dovecot */
     struct uuid cluster;       /* to which the feed is bound; zero: none yet */
     int helper;                /* the socket to the process that runs doveadm, see helper.h */

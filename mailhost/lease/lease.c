@@ -95,6 +95,11 @@ bool lease_can_fence(const struct lease *l)
     return guard_has(l, GUARD_SEES_DOVECOT) && !is_unguarded(l);
 }
 
+bool lease_is_withheld(const struct lease *l)
+{
+    return l->state.place.lost || (guard_has(l, GUARD_FENCES) && !is_guard_silent(l));
+}
+
 /* ---- the quorum ---- */
 
 static uint64_t done(const struct lease *l, uint64_t now_ms)
@@ -144,7 +149,8 @@ static void ask_quorum(struct lease *l, uint64_t now_ms)
     m.quorum_ms = lease_plan_quorum_ms(&l->state, now_ms);
     m.unguarded = is_unguarded(l);
     m.stops = l->stop_ms != 0 || (guard_has(l, GUARD_STOPS) && !is_guard_silent(l));
-    m.serves = l->host.denies && !l->host.sick && !guard_has(l, GUARD_FENCES);
+    m.serves = l->host.denies && l->host.probed && !l->host.sick && !guard_has(l, GUARD_FENCES) &&
+               now_ms >= l->recovered_ms;
     m.ready = m.serves && l->host.routes && lease_can_fence(l);
     admin.body_case = MQ__ADMIN__BODY_HOST_LEASE;
     admin.host_lease = &m;
@@ -217,6 +223,10 @@ void lease_tick(struct lease *l)
     hear_guard(l);
     if (!guard_has(l, GUARD_FENCES)) {
         l->sick_ms = l->host.sick ? l->sick_ms + now_ms - l->ticked_ms : 0;
+    }
+    /* When a fault of both sites ends, the host that notices it first must not take the other. */
+    if (l->sick_ms >= LEASE_RECOVERY_MS) {
+        l->recovered_ms = now_ms + LEASE_RECOVERY_MS;
     }
     l->ticked_ms = now_ms;
     if (now_ms >= l->ordered_ms + HOST_RENEW_MS) {

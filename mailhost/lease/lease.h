@@ -18,14 +18,16 @@
 #define LEASE_REST_MS        10000u /* instead, in the mode `manual` */
 #define LEASE_UNANSWERED_MAX 4u     /* seconds; a guard that is silent longer is not trusted */
 #define LEASE_OUTSIDE_MS     3000u  /* so long after its end a Dovecot may seem to answer */
+#define LEASE_RECOVERY_MS    15000u /* after a sickness as long, this host takes no users */
 #define LEASE_STOP_MS        5000u
 
 /* How the rest of the feed is. */
 struct lease_host {
     bool routes;         /* it has passed its trial, and each user has a route */
     bool denies;         /* its map can keep a user out */
+    bool probed;         /* Dovecot has passed a probe since the feed began */
     bool mapped;         /* the map has all moves that were ordered before lease.seen_loop_ms */
-    bool sick;           /* Dovecot does not answer */
+    bool sick;           /* Dovecot does not answer, or fails its probes */
     uint64_t answers_ms; /* Dovecot has answered after this time of the loop */
 };
 
@@ -46,6 +48,7 @@ struct lease {
     uint64_t heard_ms, partner_ms; /* the last grant of anybody; the partner's last question */
     uint64_t stop_ms;              /* 0: the feed runs */
     uint64_t sick_ms;              /* how long, without the time behind the fence */
+    uint64_t recovered_ms;         /* see LEASE_RECOVERY_MS */
     uint64_t unseen_ms; /* loop time since when the guard sees no Dovecot; 0: it sees one */
     int guard;          /* -1: not connected */
     unsigned unanswered;
@@ -57,6 +60,8 @@ void lease_start(struct lease *l);
 void lease_tick(struct lease *l);
 /* The feed of this store asks for a promise. Returns the answer. */
 bool lease_promises(struct lease *l, const char *to);
+/* Has the guard stopped Dovecot, or do the users of this host move away by themselves? */
+bool lease_is_withheld(const struct lease *l);
 /* May the mode `auto` begin? */
 bool lease_can_fence(const struct lease *l);
 /* Begins the end. Returns true when the feed may close; until then it must be called again. */

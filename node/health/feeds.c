@@ -153,6 +153,18 @@ static void name_alike(const Mq__FeedStatus *s, const Mq__FeedProblem *p,
     }
 }
 
+/* A broken Dovecot keeps nobody from mail once its users have moved. */
+static enum severity severity_of(const struct judged *j, const Mq__FeedStatus *s,
+                                 const Mq__FeedProblem *p)
+{
+    for (unsigned i = 0; p->kind == PROBLEM_PROBE && j->sums->whole && i < j->sums->stores_n; i++) {
+        if (strcmp(j->sums->stores[i].store, s->store) == 0 && j->sums->stores[i].homes == 0) {
+            return SEVERITY_YELLOW;
+        }
+    }
+    return problem_severity(p->kind, s->mode);
+}
+
 /* p: the first of the problems that are alike. */
 static void problem(const struct judged *j, const Mq__FeedStatus *s, const Mq__FeedProblem *p)
 {
@@ -162,7 +174,7 @@ static void problem(const struct judged *j, const Mq__FeedStatus *s, const Mq__F
     const char *host = text_name(s->host, names[0]);
     bool named = p->object[0] != '\0';
     struct finding *at =
-        add(j, FINDING_FEED_PROBLEM, problem_severity(p->kind, s->mode),
+        add(j, FINDING_FEED_PROBLEM, severity_of(j, s, p),
             p->since_ms != 0 ? record_ms_since(j->view, p->since_ms) : AGE_UNKNOWN);
     words_of_problem(p, &words);
     count_alike(s, p, at);
@@ -189,6 +201,22 @@ static void problem(const struct judged *j, const Mq__FeedStatus *s, const Mq__F
     }
 }
 
+/* One cause is one finding. */
+static bool is_consequence(const Mq__StatusView *v, const Mq__FeedStatus *s,
+                           const Mq__FeedProblem *p)
+{
+    if (p->kind == PROBLEM_PROBE_PARTNER || p->kind == PROBLEM_PROXY) {
+        const Mq__FeedView *other = p->n_names > 0 ? record_feed(v, p->names[0]) : NULL;
+        return other != NULL && !other->silent &&
+               (record_feed_problem(other->status, PROBLEM_PROBE) != NULL ||
+                (p->cause == CAUSE_SMTP &&
+                 record_feed_problem(other->status, PROBLEM_PROBE_SMTP) != NULL));
+    }
+    return (p->kind == PROBLEM_QUEUE_DOWN && record_feed_problem(s, PROBLEM_PROBE_SMTP) != NULL) ||
+           (p->kind == PROBLEM_DOVECOT && (record_feed_problem(s, PROBLEM_FENCED) != NULL ||
+                                           record_feed_problem(s, PROBLEM_PROBE) != NULL));
+}
+
 static void problems(const struct judged *j, const Mq__FeedStatus *s)
 {
     char host[TEXT_NAME_SIZE];
@@ -197,9 +225,7 @@ static void problems(const struct judged *j, const Mq__FeedStatus *s)
         while (!alike(s->problems[first], s->problems[i])) {
             first++;
         }
-        bool fenced = s->problems[i]->kind == PROBLEM_DOVECOT &&
-                      record_feed_problem(s, PROBLEM_FENCED) != NULL;
-        if (first == i && !fenced) {
+        if (first == i && !is_consequence(j->view, s, s->problems[i])) {
             problem(j, s, s->problems[i]);
         }
     }

@@ -11,7 +11,7 @@ import pytest
 from lib import routing
 from lib.cluster import THREE_NODES
 from lib.dovecot import OWNER, PASSWORD, passwd_file, versions, with_attributes
-from lib.lab import Process, run
+from lib.ldap import ldap, start_slapds
 from lib.routing import answer_of_lmtp
 from lib.wait import TIMEOUT_SECONDS, eventually
 
@@ -263,39 +263,13 @@ userdb static {{
 }}"""}[dovecot.version]
 
 
-def ldap(dovecot):
-    """Dovecot binds as the user, and so never sees a password."""
-    (dovecot.dir / "ldap.conf").write_text(
-        "uris = ldap://127.0.0.1\nauth_bind = yes\nbase = dc=test\npass_filter = (mail=%u)\n"
-        "pass_attrs = mail=user\n")
-    return passwd_file(dovecot, ["userdb"]) + {
-        "2.3": f"passdb {{\n  driver = ldap\n  args = {dovecot.dir}/ldap.conf\n}}",
-        "2.4": "ldap_uris = ldap://127.0.0.1\nldap_base = dc=test\npassdb ldap {\n  bind = yes\n"
-               "  filter = (mail=%{user})\n  fields {\n    user = %{ldap:mail}\n  }\n}"
-    }[dovecot.version]
-
-
-def start_slapd(lab, users):
-    slapd, config, entries = Process(lab, "slapd"), lab.dir / "slapd.conf", lab.dir / "users.ldif"
-    (lab.dir / "ldap").mkdir()
-    config.write_text("".join(f"include /etc/ldap/schema/{name}.schema\n"
-                              for name in ("core", "cosine", "inetorgperson"))
-                      + f"database ldif\nsuffix dc=test\ndirectory {lab.dir}/ldap\n")
-    entries.write_text("dn: dc=test\nobjectClass: domain\n\n" + "".join(
-        f"dn: cn={user},dc=test\nobjectClass: inetOrgPerson\nsn: x\nmail: {user}\n"
-        f"userPassword: {PASSWORD}\n\n" for user in users))
-    run("/usr/sbin/slapadd", "-f", config, "-l", entries)
-    slapd.spawn("/usr/sbin/slapd", "-d", "0", "-f", config, "-h", "ldap://127.0.0.1")
-    slapd.wait_for_port(389)
-
-
 @pytest.mark.parametrize("passdb", [sql, ldap])
 def test_the_administrators_database_checks_the_password(sites, beijing, shanghai, cluster, ledger,
                                                          passdb):
     beijing.dovecot.version, shanghai.dovecot.version = versions()[0], versions()[-1]
     beijing.dovecot.passdb = shanghai.dovecot.passdb = passdb
     if passdb is ldap:
-        start_slapd(cluster.lab, (ANNA, BO))
+        start_slapds(cluster.lab, (ANNA, BO))
     sites.start(ANNA, BO, nodes=THREE_NODES, mode="observe")
     assert answer_of_lmtp(NOBODY, beijing) == answer_of_lmtp(NOBODY, shanghai) == 550
     sites.set_mode("manual")

@@ -34,6 +34,7 @@ class Postfix(Process):
     def __init__(self, lab, name, dovecot):
         super().__init__(lab, f"postfix-{name}")
         self.smtp_port = lab.port()
+        self.listeners = [f"127.0.0.1:{self.smtp_port}"]
         self.dir = lab.dir / self.name
         self.config_dir = self.dir / "etc"
         self.settings = {
@@ -70,7 +71,7 @@ class Postfix(Process):
         (self.config_dir / "main.cf").write_text(
             "".join(f"{key} = {value}\n" for key, value in self.settings.items()))
         (self.config_dir / "master.cf").write_text(
-            f"127.0.0.1:{self.smtp_port} inet n - n - 100 smtpd{SERVICES}")
+            "".join(f"{each} inet n - n - 100 smtpd\n" for each in self.listeners) + SERVICES)
         # `postfix start` would detach the master, and the lab could not be sure of its pid.
         daemons = self.tool("postconf", "-h", "daemon_directory").strip()
         self.spawn(f"{daemons}/master", "-c", self.config_dir)

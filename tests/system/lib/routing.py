@@ -7,10 +7,12 @@ import contextlib
 import smtplib
 import time
 
+from lib.dovecot import PASSWORD
 from lib.lab import run
 from lib.wait import TIMEOUT_SECONDS
 
 SIEVE_PORT, SUBMISSION_PORT = 4190, 587
+PROBE = "probe@probe.test"
 
 
 def prepare(sites, feed_settings):
@@ -25,12 +27,21 @@ def prepare(sites, feed_settings):
         issue(dovecot.dir / "tls", f"mx.{site.name}.test", by=directory / "mail-ca")
         dovecot.config.insert(0, _with_tls)
         site.postfix.settings["default_transport"] = f"lmtp:inet:{address}:24"
+        site.postfix.listeners.append(f"{address}:25")
         site.feed.issue_certificate()
         site.feed.settings |= feed_settings | {
             "routing.hosts": " ".join(f"{each.name}=mx.{each.name}.test@{hosts[each]}"
                                       for each in sites),
             "routing.ca": directory / "mail-ca.crt",
             "routing.directory": dovecot.dir / "map"}
+
+
+def with_probes(lab):
+    """Returns the settings for the feeds. The Dovecots must know the user PROBE."""
+    file = lab.dir / "probe-password"
+    file.write_text(f"{PASSWORD}\n")
+    return {"probe.user": PROBE, "probe.password_file": file,
+            "dovecot.exclude_users": f"probe {PROBE}"}
 
 
 def issue(path, name=None, by=None):

@@ -1,0 +1,62 @@
+/* Tries the mail servers as a client does. A handle; one in each feed. It does nothing on a host
+ * without [routing] hosts. A thread runs each probe:
+ *
+ *   IMAP greeting -> login -> delivery by LMTP -> find and delete the message -> SMTP greeting
+ *
+ * Without [probe] user only the first step is tried, and only on this host. With it, the partner is
+ * probed, too; the password goes there only over verified TLS. The map leaves the probe user out,
+ * so each host serves this user itself. A probe deletes only messages that have its own header.
+ *
+ * A refused password or recipient is a mistake of the set-up, and no fault of the host. */
+#ifndef MQ_MAILHOST_PROBE_H
+#define MQ_MAILHOST_PROBE_H
+
+#include <uv.h>
+
+#include "mailhost/base/feed_config.h"
+#include "mailhost/base/problem.h"
+#include "mailhost/talk.h"
+
+#define PROBE_PAUSE_MS 10000u
+#define PROBE_AGAIN_MS 2000u  /* instead, after a failure */
+#define PROBE_SLOW_MS  60000u /* instead, for the partner, and after a refusal */
+#define PROBE_FAILURES 2u     /* in a row are a problem; one may be a reload */
+
+struct probe_outcome {
+    enum { PROBE_UNTRIED, PROBE_PASSED, PROBE_REFUSED, PROBE_FAILED } end; /* of Dovecot's steps */
+    enum problem_cause step; /* that has failed; CAUSE_NONE: the greeting */
+    char answer[PROBLEM_NAME_SIZE];
+    char smtp_answer[PROBLEM_NAME_SIZE]; /* empty: no fault */
+};
+
+struct probe { /* of one host */
+    struct probes *owner;
+    uv_work_t work;
+    const struct route_host *host;
+    struct probe_outcome running, last; /* a thread has `running` while `runs` is true */
+    bool runs, has_passed;
+    unsigned failures, smtp_failures;
+    uint64_t next_ms;
+};
+
+struct probes {
+    /* Set by the owner before; borrowed. All else is zero at first. */
+    uv_loop_t *loop;
+    const struct feed_config *config;
+    struct problems *problems;
+
+    struct probe own, partner;
+    atomic_bool canceled;
+};
+
+/* To be called often. fenced: this host must not serve now, so a failure is no news. */
+void probes_tick(struct probes *p, bool fenced);
+/* The memory stays until the loop has run out. */
+void probes_stop(struct probes *p);
+
+/* Of this host's Dovecot. After a single failure neither of the last two is true. */
+bool probes_have_passed(const struct probes *p); /* once, since the feed began */
+bool probes_pass(const struct probes *p);
+bool probes_fail(const struct probes *p);
+
+#endif
