@@ -9,10 +9,11 @@ from lib.lab import Process, run
 
 QUEUE_DIRECTORIES = ("active bounce corrupt defer deferred flush hold incoming maildrop pid "
                      "private public saved trace").split()
+# A retry that finds a message still locked leaves it in `incoming`, until qmgr wakes up.
 SERVICES = """
 pickup     unix       n - n 2     1 pickup
 cleanup    unix       n - n -     0 cleanup
-qmgr       unix       n - n 300   1 qmgr
+qmgr       unix       n - n 5     1 qmgr
 rewrite    unix       - - n -     - trivial-rewrite
 bounce     unix       - - n -     0 bounce
 defer      unix       - - n -     0 bounce
