@@ -64,7 +64,10 @@ static void wait_for_next(struct uplink *u)
         finish_stop(u);
         return;
     }
-    u->node = (u->node + 1) % u->nodes->n;
+    /* The list begins with the nodes of this site. After a cut of the link, each further node of
+     * the other site would cost UPLINK_CONNECT_MS, and the lease of this host would end. */
+    u->node = u->has_answered && u->node > 0 ? 0 : (u->node + 1) % u->nodes->n;
+    u->has_answered = false;
     uv_timer_start(&u->timer, on_backoff, u->backoff_ms, 0);
     if (u->node == 0 || u->nodes->n == 1) { /* a whole round without success */
         u->backoff_ms = backoff_ms(u->backoff_ms, 1, UPLINK_BACKOFF_MAX_MS);
@@ -398,4 +401,5 @@ enum status uplink_submit(struct uplink *u, struct client_request *r)
 void uplink_heard(struct uplink *u, bool answered)
 {
     u->silent = answered ? 0 : u->silent + 1;
+    u->has_answered |= answered && u->ready;
 }

@@ -9,7 +9,7 @@
  * addresses, each is tried first. Requests under way complete as the
  * client engine says (unknown or refused). A node that answers nothing to UPLINK_SILENT_MAX
  * requests in a row is left for the next one. uplink_submit without a connection is CLOSED: wait
- * for up(). */
+ * for up(). After the loss of a node that has answered requests, the list begins again. */
 #ifndef MQ_MAILHOST_CLUSTER_UPLINK_H
 #define MQ_MAILHOST_CLUSTER_UPLINK_H
 
@@ -61,6 +61,7 @@ struct uplink {
     struct uplink_node lookups[SETTING_LIST_MAX]; /* as nodes */
     uint64_t backoff_ms, opened_ms;
     unsigned silent;
+    bool has_answered;    /* the present node, to a request */
     uint64_t connections; /* for the status line */
     unsigned open_handles;
     char why[256];

@@ -115,6 +115,8 @@ static void on_answer(struct call *c)
     struct lease *l = c->arg;
     const Mq__HostLease *m = c->lease;
     uint64_t now_ms = clock_boot_ms();
+    /* The feed must leave a silent node before the lease ends. Other requests wait too long. */
+    uplink_heard(l->homes->uplink, c->request.response != NULL);
     if (m == NULL || m->stage >= PAIR_STAGES || strpbrk(m->partner, "\t\n") != NULL) {
         return;
     }

@@ -81,8 +81,40 @@ static void a_dead_first_address_does_not_keep_it_from_the_second(void)
     close(fd);
 }
 
+/* Returns the node that follows when the connection to node `lost` of four ends. */
+static unsigned node_after(unsigned lost, bool has_answered)
+{
+    static const struct setting_list nodes = {
+        4, {"a@127.0.0.1:1", "b@127.0.0.1:1", "c@127.0.0.1:1", "d@127.0.0.1:1"}};
+    static const struct uuid any;
+    uv_loop_t loop;
+    CHECK_EQ(uv_loop_init(&loop), 0);
+    memset(&uplink, 0, sizeof(uplink));
+    uplink.stopped = on_stopped;
+    CHECK_OK(uplink_start(&uplink, &loop, &nodes, NULL, &any));
+    uplink.node = lost;
+    uplink.has_answered = has_answered;
+    while (uplink.node == lost) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    unsigned next = uplink.node;
+    CHECK(!uplink.has_answered);
+    uplink_stop(&uplink);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    CHECK_EQ(uv_loop_close(&loop), 0);
+    return next;
+}
+
+static void the_list_begins_again_only_after_a_node_that_has_answered(void)
+{
+    CHECK_EQ(node_after(2, true), 0);
+    CHECK_EQ(node_after(2, false), 3);
+    CHECK_EQ(node_after(0, true), 1);
+}
+
 CHECK_MAIN
 {
     RUN(a_silent_resolver_does_not_keep_it_from_the_next_node);
     RUN(a_dead_first_address_does_not_keep_it_from_the_second);
+    RUN(the_list_begins_again_only_after_a_node_that_has_answered);
 }
