@@ -211,6 +211,8 @@ static bool list_own(struct doveadm_server *s, const char *prefix)
     return doveadm_server_run(s, WORDS("mailbox list", "--", pattern));
 }
 
+/* With the GUID alone, doveadm opens each mailbox, and cuts the sequence number of the anchor down
+ * to the size of the first one. */
 static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *m)
 {
     char guid[UUID_TEXT_SIZE], modseq[24], anchor[24];
@@ -218,8 +220,9 @@ static bool fetch_changes(struct doveadm_server *s, const struct dsync_mailbox *
     snprintf(modseq, sizeof(modseq), "%llu", (unsigned long long)m->modseq);
     snprintf(anchor, sizeof(anchor), "%llu", (unsigned long long)m->messages + (m->messages == 0));
     return doveadm_server_run(
-        s, WORDS("fetch", "uid guid modseq flags date.received.unixtime size.virtual",
-                 "mailbox-guid", guid, "(", "modseq", modseq, "OR", anchor, ")"));
+        s,
+        WORDS("fetch", "--", "uid guid modseq flags date.received.unixtime size.virtual", "mailbox",
+              m->name, "mailbox-guid", guid, "(", "modseq", modseq, "OR", anchor, ")"));
 }
 
 static bool fetch_uids(struct worker *w, const struct dsync_mailbox *m)

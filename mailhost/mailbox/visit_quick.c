@@ -221,9 +221,10 @@ static uint64_t reported_modseq(struct visit *v, const struct visit_box *b)
 static bool ask_changes(struct visit *v)
 {
     const struct visit_box *b = &v->boxes[v->box_at];
-    return ask(v, DSYNC_CHANGES,
-               &(struct dsync_mailbox){
-                   .guid = b->guid, .messages = v->survivors, .modseq = reported_modseq(v, b) + 1});
+    struct dsync_mailbox m = {
+        .guid = b->guid, .messages = v->survivors, .modseq = reported_modseq(v, b) + 1};
+    snprintf(m.name, sizeof(m.name), "%s", b->name);
+    return ask(v, DSYNC_CHANGES, &m);
 }
 
 static bool read_box(struct visit *v, struct visit_box *b)
@@ -311,7 +312,11 @@ static enum status add_message(struct imap_pull *p, const struct row *r)
                : imap_pull_add(p, &f);
 }
 
-/* Messages that came after the mailboxes were listed belong to the next visit. */
+/* Messages that came after the mailboxes were listed belong to the next visit.
+ *
+ * The list of a locked Maildir still counts files that are gone, but the fetch does not. Then the
+ * anchor is missing. A report of the new mail alone would let it pass for survivors of that loss
+ * (accident.h). */
 static bool take_messages(struct visit *v, struct buffer *answer)
 {
     const struct visit_box *b = &v->boxes[v->box_at];
@@ -323,7 +328,8 @@ static bool take_messages(struct visit *v, struct buffer *answer)
         came += from_modseq == 0 || number(&r, 0) >= b->had_uidnext;
         s = add_message(p, &r);
     }
-    if (s != OK || came != b->messages - v->survivors) {
+    bool anchored = v->survivors == 0 || p->page.messages_n > came;
+    if (s != OK || !anchored || came != b->messages - v->survivors) {
         return false;
     }
     p->uidvalidity = b->uidvalidity;
