@@ -129,6 +129,20 @@ static void a_deleted_or_new_user_is_a_problem_only_after_a_visit(void)
     check_that_a_problem_waits_for_a_visit(MAIL_END_NO_HOME);
 }
 
+static void the_other_store_gets_time_to_become_the_home_of_a_new_user(void)
+{
+    begin();
+    mark(anna, COPY_CHANGED);
+    uint64_t settled_ms = now_ms + SCHEDULE_SETTLE_MS;
+    for (bool settled = false; !settled; pass(anna->due_ms - now_ms)) {
+        CHECK(next_run() == anna);
+        settled = now_ms >= settled_ms;
+        CHECK_EQ(end_run(anna, MAIL_END_NO_HOME, false).problem,
+                 settled ? PROBLEM_BEGINS : PROBLEM_STAYS);
+        schedule_looked(&s, anna, now_ms, false, now_ms);
+    }
+}
+
 static void long_runs_take_a_quarter_of_the_lanes(void)
 {
     struct run r;
@@ -436,6 +450,7 @@ CHECK_MAIN
     RUN(the_third_store_yields_to_the_partner_and_that_is_no_failure);
     RUN(a_third_store_hides_no_difference_of_the_other_two);
     RUN(changes_during_a_run_lead_to_one_more);
+    RUN(the_other_store_gets_time_to_become_the_home_of_a_new_user);
     RUN(long_runs_take_a_quarter_of_the_lanes);
     RUN(a_user_counts_as_copied_only_while_no_change_waits);
     RUN(a_deleted_or_new_user_is_a_problem_only_after_a_visit);
