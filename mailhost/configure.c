@@ -363,6 +363,13 @@ static enum status finish_routing(struct configure *c, struct error *e)
 {
     printf("LMTP has no login. Let only mail hosts reach port %u of %s.\n", MAP_LMTP_PORT,
            feed_config_route(c->config, c->config->store)->address);
+    if (!c->before.routing.login_limits) {
+        printf(
+            "WARNING: this Dovecot takes only 100 IMAP sessions with TLS, or of users who live "
+            "elsewhere. What to do: set %s in service imap-login.\n",
+            c->before.facts.version == 203 ? "service_count = 0"
+                                           : "restart_request_count = unlimited");
+    }
     if (!trial_postfix(&c->trial)) {
         printf("The file is in place. This host cannot route yet:\n");
         if (c->user[0] != '\0' && trial_refuses_user(&c->trial, c->user)) {

@@ -67,6 +67,14 @@ static void take_listener(struct route_settings *s, const char *path, const char
     }
 }
 
+static bool changes_login_limits(const char *path)
+{
+    const char *rest = behind(path, "service/imap-login/");
+    return behind(path, "default_process_limit=") != NULL ||
+           behind(rest, "process_limit=") != NULL || behind(rest, "service_count=") != NULL ||
+           behind(rest, "restart_request_count=") != NULL;
+}
+
 void route_settings_take(struct route_settings *s, const char *path, bool opens_section)
 {
     size_t n = strcspn(path, "=");
@@ -76,6 +84,7 @@ void route_settings_take(struct route_settings *s, const char *path, bool opens_
     take_listener(s, path, key, value);
     s->no_tls |= strcmp(path, "ssl=no") == 0;
     s->asks_for_certificates |= strcmp(key, "ssl_verify_client_cert=yes") == 0;
+    s->login_limits |= changes_login_limits(path);
     s->static_userdb |= behind(path, "userdb/") != NULL && strcmp(key, "driver=static") == 0;
     if (behind(key, "auth_mechanisms=") != NULL) {
         take_mechanisms(s, value);

@@ -19,6 +19,7 @@ struct route_settings { /* zeroed at first */
         bool ours_first;
     } protocols[ROUTE_PROTOCOLS];
     bool no_tls, asks_for_certificates;
+    bool login_limits;                        /* somebody has changed those of imap-login */
     bool static_userdb;                       /* it asks the passdbs whether a user exists */
     char mechanism[NAME_MAX_BYTES + 1];       /* one that gives a proxy no password */
     char deliveries_max[NAME_MAX_BYTES + 1];  /* empty: the default */
