@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # postfix.sh: runs private Postfix instances that leave the system's Postfix alone. Each has a
 # loopback port and its own directories for configuration, queue, data and log. It uses no user,
-# alias or file of the system. Suites, proofs and the demo source this file.
+# alias or file of the system. Suites and proofs source this file.
 #
 #   postfix_start DIR [SMTP_PORT]
 #                         writes DIR/etc and starts Postfix. A port that is 0 or missing means any
@@ -114,12 +114,13 @@ ${POSTFIX_EXTRA:-}
 CONF
 }
 
+# The queue manager looks for incoming mail each 5 s, because a reload may swallow its trigger.
 postfix_master_cf_() {
     cat <<CONF
 127.0.0.1:$1 inet n - n - 100 smtpd
 pickup    unix  n - n 2 1 pickup
 cleanup   unix  n - n - 0 cleanup
-qmgr      unix  n - n 300 1 qmgr
+qmgr      unix  n - n 5 1 qmgr
 rewrite   unix  - - n - - trivial-rewrite
 bounce    unix  - - n - 0 bounce
 defer     unix  - - n - 0 bounce
@@ -239,7 +240,12 @@ postfix_wait_idle() {
     while :; do
         busy=$(postqueue -c "$dir/etc" -j 2>/dev/null | grep -cE '^\{"queue_name": "(active|incoming|maildrop)"')
         [[ $busy -ne 0 ]] || return 0
-        [[ $SECONDS -lt $until ]] || { echo "$busy messages are still active after $2 s" >&2; return 1; }
+        if [[ $SECONDS -ge $until ]]; then
+            echo "$busy messages are still active after $2 s" >&2
+            (cd "$dir" && date && ls -lR --full-time queue/{active,incoming,maildrop} &&
+                tail -n 20 log/mail.log) >&2
+            return 1
+        fi
         sleep 0.1
     done
 }
