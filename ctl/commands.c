@@ -87,14 +87,15 @@ const size_t daily_n = sizeof(daily) / sizeof(daily[0]);
 
 const struct command commands[] = {
     {.words = "status",
-     .summary = "whether mail and cluster are well, and what to do next",
+     .summary = "whether users are served and mail is safe, and what to do",
      .text =
-         "The first line speaks of your mail, and then of the cluster that keeps the record of "
-         "it. OK means that all mail older than a minute (copy.delay_max) exists at two sites, and "
-         "that the "
-         "cluster is well. The next lines say which sites and nodes the record survives, "
-         "what to do next, and what not to do. Then come a table of the sites and the other "
-         "findings. Each finding has a severity, a name, a sentence and the next step.\n\n"
+         "The first line says whether your users are served, and whether their mail is safe. OK "
+         "means that all mail older than a minute (copy.delay_max) exists at two sites, and that "
+         "the cluster is well. After a fault the next lines say which mail is at risk, what to do "
+         "next, and what not to do. The table has the mail hosts of each site. USERS counts those "
+         "whose home is there, and LAST REPORT says how old the counts are.\n\n"
+         "This screen shows only the worst finding. With -v or -o wide you see all findings, each "
+         "with its next step, and the nodes of each site. JSON always has them.\n\n"
          "A majority of the nodes confirms what you see. Without a majority the first line "
          "says NO QUORUM and the exit code is 12. You then see what one node knows, and ? "
          "stands for what it does not know now.\n\n"
@@ -107,7 +108,7 @@ const struct command commands[] = {
          "that of the last look.",
      .flags = {"nagios", "watch", "exit-when-healthy", "interval"},
      .marks = VIEW | TABLE,
-     .examples = {{"status", "the state of the cluster"},
+     .examples = {{"status -v", "all findings, and the nodes of each site"},
                   {"status --exit-when-healthy --timeout 10m",
                    "wait until the cluster is well again"},
                   {"status --node bj1 --local",
@@ -391,8 +392,8 @@ const struct command commands[] = {
      .text = "Use this when a user was assigned to the wrong shard, or by a mistyped name. The "
              "mailboxes and dictionary entries of the user go out of the record; the mail itself "
              "is not touched. If a mail host still has the user, it reports the user again, as a "
-             "new one. The home does not move. If it was moved before, clusterctl status asks you "
-             "to confirm it.\n\n"
+             "new one. The home does not move. If it was moved before, clusterctl status -v asks "
+             "you to confirm it.\n\n"
              "A user whose mail was deleted everywhere is removed without this command, after 30 "
              "days. With - for USER the command reads names from standard input, one on each line.",
      .args = "USER",

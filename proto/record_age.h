@@ -7,6 +7,7 @@
 
 #include "base/sentence.h"
 #include "proto/api.pb-c.h"
+#include "proto/states.h"
 
 #define RECORD_LATE_SWEEPS 2u /* that may pass after copy.delay_max, before a feed is late */
 
@@ -40,6 +41,12 @@ const char *record_count_format(uint64_t n, bool old, char text[COUNT_TEXT_SIZE]
 
 /* Of several hosts of a store, the one that has looked at a Dovecot and spoke last; or NULL. */
 const Mq__FeedView *record_feed(const Mq__StatusView *v, const char *store);
+/* enum mail_service, as the node has judged it. */
+static inline uint32_t record_service(const Mq__StatusView *v, const char *store)
+{
+    const Mq__FeedView *feed = record_feed(v, store);
+    return feed != NULL ? feed->service : SERVICE_UNKNOWN;
+}
 /* kind: enum problem_kind. NULL: the feed names no such problem. */
 const Mq__FeedProblem *record_feed_problem(const Mq__FeedStatus *s, uint32_t kind);
 /* The time from then to the view. Another clock may be ahead: then it is 0. */

@@ -129,6 +129,9 @@ enum mail_end {
     MAIL_ENDS
 };
 
+/* Does a mail host serve its users? */
+enum mail_service { SERVICE_UNKNOWN, SERVICE_UP, SERVICE_DOWN };
+
 #define FEED_SILENT_MS 15000u /* a feed reports every 3 s; after so long it is silent */
 
 #endif

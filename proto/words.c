@@ -54,6 +54,7 @@ static const char *const problem_ids[] = {
     [PROBLEM_PROBE] = "MQ-PROBE-DOVECOT",
     [PROBLEM_PROBE_SMTP] = "MQ-PROBE-SMTP",
     [PROBLEM_PROBE_PARTNER] = "MQ-PROBE-PARTNER",
+    [PROBLEM_CLOSED] = "MQ-HOME-CLOSED",
     [PROBLEM_PROBE_USER] = "MQ-PROBE-USER",
     [PROBLEM_SERVING_PORT] = "MQ-ROUTE-SERVING",
 };
@@ -72,8 +73,8 @@ static const char *const problem_ids[] = {
     "one mail host still follows the cluster from before a restore or clusterctl recover. After " \
     "recover, add a node of its site (clusterctl member add). After a restore, see "              \
     "docs/runbook.md"
-#define GIVE_BACK                                                                       \
-    "clusterctl status says what is used up. clusterctl store forget and queue forget " \
+#define GIVE_BACK                                                                          \
+    "clusterctl status -v says what is used up. clusterctl store forget and queue forget " \
     "remove what is gone"
 #define LOOK_AT_POSTCONF \
     "run postconf -c DIRECTORY on that host, and check [postfix] config_directories"
@@ -81,9 +82,9 @@ static const char *const problem_ids[] = {
     "enlarge this disk, or make room there. Kept mail goes only at the end of [copy] retention. " \
     "If it has grown suddenly, look for an attack before you shorten that"
 #define CONFIGURE "run mailfeed configure on that host"
-#define HANDOVER_AGAIN                                                                        \
-    "see what else clusterctl status finds. The feed tries again, each time later, up to 10 " \
-    "minutes"
+#define HANDOVER_AGAIN                                                                           \
+    "see what else clusterctl status -v finds. The feed tries again, each time later, up to 10 " \
+    "minutes. clusterctl home show USER says how to stop the move"
 #define STOP_THE_MOVE "undo that change, or stop the move: clusterctl home show %n has the command"
 #define NAME_THOSE \
     "name the instances that matter in [postfix] config_directories, and restart mailfeed"
@@ -284,8 +285,9 @@ static const struct problem_row {
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_REPLACED,
      "the mail of this user is not copied, because the INBOX at home and that in store %n are two "
      "different mailboxes",
-     "look whether the mail store of the home is mounted. If its disk is lost: clusterctl "
-     "repair USER --plan. If the INBOX at home is the right one, see docs/copying.md"},
+     "look whether the mail store of the home is mounted. If its disk is lost, or after a "
+     "failover: clusterctl "
+     "repair USER --plan. For a new person under an old name, see docs/copying.md"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_SAME_STORAGE,
      "the mail exists only once: the host of store %n sees the same files as this one",
      "give each site a storage of its own. Two hosts that mount the same one are one mail store"},
@@ -412,6 +414,12 @@ static const struct problem_row {
      "behind than failover.max_lag",
      "see what is missing, and open the user: clusterctl failover --user %n --plan. Or wait for "
      "the old home"},
+    {PROBLEM_CLOSED, CAUSE_NONE,
+     "%u {user has|users have} no mail. A failover has closed this store for them, and the next "
+     "home "
+     "has not opened them",
+     "clusterctl status -v says why. If this host is well, let it serve them again: clusterctl "
+     "switchover %n --to %n --plan"},
     {PROBLEM_GUARD, CAUSE_NONE,
      "Dovecot runs outside the cgroups of mailguard, so this host cannot be fenced",
      "start Dovecot with systemctl, or give mailguard the right cgroup (docs/failover.md)"},
@@ -434,7 +442,8 @@ static const struct problem_row {
     {PROBLEM_PROBE, CAUSE_DELIVERY, "no mail can be delivered there: %n",
      "check whether the mail disk of that host is full. The log of Dovecot there has the reason"},
     {PROBLEM_PROBE_SMTP, CAUSE_NONE, "this host takes no mail, because Postfix does not greet: %n",
-     "look at the log of Postfix on that host. It must listen at the host's address in [routing] "
+     "start Postfix on that host, or look at its log. It must listen at the host's address in "
+     "[routing] "
      "hosts, or [probe] smtp_port must be 0"},
     {PROBLEM_PROBE_PARTNER, CAUSE_NONE, "from here, the probe of the host of store %n fails: %n",
      "check the ports 24 and 143 between the mail hosts, and that both have the same [probe] user"},
@@ -549,7 +558,7 @@ enum severity problem_severity(uint32_t kind, uint32_t mode)
 {
     bool of_routing = kind == PROBLEM_ROUTING || kind == PROBLEM_UNROUTED || kind == PROBLEM_SPLIT;
     return kind == PROBLEM_INBOX_REPLACED || kind == PROBLEM_DISK_FULL || kind == PROBLEM_FENCED ||
-                   kind == PROBLEM_FORCED || kind == PROBLEM_PROBE ||
+                   kind == PROBLEM_FORCED || kind == PROBLEM_PROBE || kind == PROBLEM_CLOSED ||
                    (of_routing && mode >= MODE_MANUAL)
                ? SEVERITY_RED
            : kind == PROBLEM_PROBE_SMTP ? SEVERITY_ORANGE
@@ -640,6 +649,11 @@ const char *words_repair(uint32_t repair)
 {
     static const char *const names[] = {"none", "repair", "seed"};
     return repair < REPAIRS ? names[repair] : "unknown";
+}
+
+const char *words_service(uint32_t service)
+{
+    return service == SERVICE_UP ? "up" : service == SERVICE_DOWN ? "down" : "?";
 }
 
 const char *words_mode(uint32_t mode)

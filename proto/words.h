@@ -69,6 +69,7 @@ enum problem_kind {
     PROBLEM_PROBE_PARTNER,
     PROBLEM_PROBE_USER,
     PROBLEM_SERVING_PORT,
+    PROBLEM_CLOSED,
     PROBLEM_KINDS
 };
 
@@ -119,9 +120,10 @@ struct words {
 };
 
 void words_of_problem(const Mq__FeedProblem *t, struct words *out);
-/* Red: users have lost mail at their home, a copy is full, a host is fenced or runs without its
- * lease, Dovecot fails a probe, or routing fails while the hosts route. Orange: Postfix does not
- * greet. Any other kind is yellow, also an unknown one. mode: enum failover_mode. */
+/* Red: users have lost mail at their home, a failover has left them closed, a copy is full, a host
+ * is fenced or runs without its lease, Dovecot fails a probe, or routing fails while the hosts
+ * route. Orange: Postfix does not greet. Any other kind is yellow, also an unknown one. mode: enum
+ * failover_mode. */
 enum severity problem_severity(uint32_t kind, uint32_t mode);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */
@@ -139,6 +141,7 @@ const char *words_operation_unit(uint32_t kind);
 const char *words_mail_end(uint32_t end);
 const char *words_repair(uint32_t repair);
 const char *words_mode(uint32_t mode);
+const char *words_service(uint32_t service);
 const char *words_pair_stage(uint32_t stage);
 const char *words_durability(bool cross_site);
 

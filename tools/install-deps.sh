@@ -26,9 +26,10 @@ BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-co
 TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs systemd groff-base zsh
       mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8)
 PACKAGE=(build-essential debhelper po-debconf)
-DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd postfix jq openssl procps)
-SERVERS=(dovecot-sieve dovecot-pop3d dovecot-managesieved dovecot-submissiond dovecot-sqlite
-         dovecot-ldap slapd haproxy) # of the system tests
+DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd dovecot-pop3d postfix haproxy python3 iproute2 jq
+      openssl procps)
+SERVERS=(dovecot-sieve dovecot-managesieved dovecot-submissiond dovecot-sqlite dovecot-ldap
+         slapd isync) # of the system tests
 
 POLICY=/usr/sbin/policy-rc.d
 SAVED=/usr/sbin/policy-rc.d.before-mailquorum

@@ -27,7 +27,7 @@ const struct option_row option_rows[] = {
     ROW("no-color", 0, true, OPTION_YES, no_color, NULL, "no colours"),
     ROW("quiet", 'q', true, OPTION_YES, quiet, NULL, "print nothing but the answer"),
     ROW("verbose", 'v', true, OPTION_YES, verbose, NULL,
-        "say which node is asked, and report each retry"),
+        "show more: each node that is asked, each retry, and all of status"),
     ROW("help", 'h', true, OPTION_YES, help, NULL, "show this text"),
 
     ROW("from", 0, false, OPTION_TEXT, from, "FILE",
@@ -64,7 +64,7 @@ const struct option_row option_rows[] = {
     ROW("deep", 0, false, OPTION_YES, deep, NULL,
         "compute every digest anew from the whole database"),
     ROW("to", 0, false, OPTION_TEXT, to, "TARGET",
-        "node that should lead the shard, or mail store that should be the home"),
+        "mail store that should be the home, or node that should lead the shard"),
     ROW("old-host-is-off", 0, false, OPTION_TEXT, old_host, "TEXT",
         "how you have ended logins and deliveries at the old home; it is recorded"),
     ROW("priority", 0, false, OPTION_TEXT, priority, "CLASS", "priority class of the user"),

@@ -74,7 +74,9 @@ static void show(struct plan *p, const char *hash)
         screen_message(s, "NOT_CONFIRMED", SEVERITY_YELLOW, p->name,
                        "nothing was done: neither --apply nor --confirm was given", "");
     }
-    screen_note(s, "to do it: the same command with --apply %s --reason TEXT", hash);
+    screen_note(s, "to do it: %s --apply %s%s%s --reason TEXT",
+                p->c->arguments.options.plan ? "replace --plan by" : "the same command with", hash,
+                p->lacks != NULL ? " " : "", p->lacks != NULL ? p->lacks : "");
 }
 
 enum status plan_run(struct ctl *c, const struct plan_ops *ops, void *arg)

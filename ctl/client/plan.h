@@ -16,10 +16,11 @@
 struct plan {
     struct ctl *c;
     struct screen *s;
-    const char *name; /* to confirm; make() sets it if there is no argument and no --store */
-    char undo[300];   /* may be empty */
-    bool needless;    /* there is nothing to do, and the summary says so */
-    bool refused;     /* a precondition does not hold */
+    const char *name;  /* to confirm; make() sets it if there is no argument and no --store */
+    char undo[300];    /* may be empty */
+    bool needless;     /* there is nothing to do, and the summary says so */
+    bool refused;      /* a precondition does not hold */
+    const char *lacks; /* a flag that the command needs beside --apply; a literal or NULL */
     uint64_t sum;
 };
 

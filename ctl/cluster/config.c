@@ -169,7 +169,7 @@ static enum status set_make(struct plan *p, void *arg)
     screen_set(p->s, "value", json_text_or_null(w->value));
     screen_set(p->s, "effect", json_text(row->effect));
     screen_summary(p->s, "%s changes on all nodes", w->key);
-    screen_line(p->s, "  now: %s", w->before[0] != '\0' ? w->before : "(not set)");
+    screen_line(p->s, "  old: %s", w->before[0] != '\0' ? w->before : "(not set)");
     screen_line(p->s, "  new: %s", w->value[0] != '\0' ? w->value : "(not set)");
     show_undo(p, w, row->rises);
     screen_note(p->s, "%s", row->effect);

@@ -106,10 +106,10 @@ static void show_stage(const Mq__PairView *p, struct screen *s)
 {
     char names[2][TEXT_NAME_SIZE], moment[MOMENT_TEXT_SIZE];
     static const char *const texts[PAIR_STAGES] = {
-        [PAIR_UNARMED] = "not armed. No user moves by itself, until all of this is met:",
+        [PAIR_UNARMED] = "not armed. No user moves by itself while a line here blocks that:",
         [PAIR_ARMING] = "the guards are being armed",
-        [PAIR_ARMED] = "armed. Users move when all of this is met:",
-        [PAIR_REFUSED] = "gets no more lease. Its users move when all of this is met:",
+        [PAIR_ARMED] = "armed. Users move when no line here blocks that:",
+        [PAIR_REFUSED] = "gets no more lease. Its users move when no line here blocks that:",
         [PAIR_TAKEN] = "has no lease, and the shards get the order to move its users",
         [PAIR_MOVED] = "has failed over. It gets no lease until it has the new map"};
     bool lost = p->stage >= PAIR_REFUSED;
@@ -125,7 +125,7 @@ static json_t *show_pair(const Mq__PairView *p, struct screen *s)
     json_t *conditions = json_array();
     show_stage(p, s);
     for (size_t i = 0; i < p->n_conditions; i++) {
-        screen_line(s, "  %s  %s", p->conditions[i]->ok ? "met    " : "NOT MET",
+        screen_line(s, "  %s  %s", p->conditions[i]->ok ? "ok    " : "BLOCKS",
                     p->conditions[i]->text);
         json_array_append_new(conditions, predicate_json(p->conditions[i]));
     }

@@ -1,5 +1,6 @@
-/* clusterctl status shows a verdict in one sentence, the failures that the cluster survives, a row
- * for each site, and a message for each finding. */
+/* clusterctl status shows the node's verdict. Its short screen speaks of users, of the mail that is
+ * at risk, and of one next step. The long screen (-v, -o wide, JSON) also has a row for the nodes
+ * of each site, and a message for each finding. */
 #include "ctl/cluster/status.h"
 
 #include <inttypes.h>
@@ -9,9 +10,12 @@
 #include "ctl/client/round.h"
 #include "ctl/model/rpo.h"
 #include "proto/record_age.h"
+#include "proto/words.h"
 
 #define ASK_MS_MAX 3000u /* a round over all nodes */
 #define ROUNDS_MAX 5u
+#define LINES_MAX  12u /* of the short screen */
+#define OTHERS_MAX 3u  /* findings that it names beside the worst one */
 
 /* ---- fetching ---- */
 
@@ -357,9 +361,26 @@ static void show_sites(const struct cluster_view *v, struct screen *s)
     }
 }
 
+static unsigned nodes_up(const struct cluster_view *v)
+{
+    unsigned up = 0;
+    for (unsigned i = 0; i < v->nodes_n; i++) {
+        up += v->nodes[i].up;
+    }
+    return up;
+}
+
+static unsigned shards_led(const struct cluster_view *v)
+{
+    unsigned led = 0;
+    for (unsigned i = 0; i < v->shards_n; i++) {
+        led += v->shards[i].leader >= 0;
+    }
+    return led;
+}
+
 /* Says which node gave the view, and how many nodes are up and shards have a leader. */
-static void source_format(const struct cluster_view *v, unsigned up, unsigned led, char *text,
-                          size_t size)
+static void source_format(const struct cluster_view *v, char *text, size_t size)
 {
     char clock[TIME_TEXT_SIZE];
     (void)time_format(v->as_of_ms, clock);
@@ -368,16 +389,22 @@ static void source_format(const struct cluster_view *v, unsigned up, unsigned le
             text, size,
             "%u of %u nodes are up, %u of %u shards have a leader. Cluster %s, %s, confirmed by a "
             "majority (%s, %" PRIu64 " ms)",
-            up, v->nodes_n, led, v->shards_n, v->cluster_name, clock, v->node, v->quorum_ms);
+            nodes_up(v), v->nodes_n, shards_led(v), v->shards_n, v->cluster_name, clock, v->node,
+            v->quorum_ms);
     } else {
         snprintf(text, size, "%s hears %u of %u nodes. Cluster %s, %s, %s of %s; ? = not known now",
-                 v->node, up, v->nodes_n, v->cluster_name, clock,
+                 v->node, nodes_up(v), v->nodes_n, v->cluster_name, clock,
                  v->local_majority ? "local view" : "NO QUORUM VIEW, local view", v->node);
     }
 }
 
+static const char *mode_of(const Mq__StatusView *v)
+{
+    return v->paused && v->mode == MODE_AUTO ? "paused" : words_mode(v->mode);
+}
+
 /* The first line is the node's summary. The messages that it reports come first. */
-static void summary_show(const struct cluster_view *v, const char *source, struct screen *s)
+static void summary_show(const struct cluster_view *v, struct screen *s)
 {
     const Mq__Verdict *verdict = v->said->verdict;
     if (verdict->mail_told) {
@@ -386,31 +413,89 @@ static void summary_show(const struct cluster_view *v, const char *source, struc
     }
     s->told += status_findings(v, s) > SEVERITY_BLUE;
     s->severity = status_severity(verdict->summary_severity);
-    screen_summary(s, s->severity > SEVERITY_BLUE ? "%s" : "%s. %s", verdict->summary, source);
+    s->verdict = true;
+    screen_summary(s, "%s", verdict->summary);
 }
 
-static void show_verdict(const struct cluster_view *v, struct screen *s)
+static void show_long(const struct cluster_view *v, struct screen *s)
 {
-    unsigned up = 0, led = 0;
     char source[400];
-    for (unsigned i = 0; i < v->nodes_n; i++) {
-        up += v->nodes[i].up;
+    source_format(v, source, sizeof(source));
+    if (s->severity <= SEVERITY_BLUE) {
+        screen_summary(s, "%s. %s", v->said->verdict->summary, source);
     }
-    for (unsigned i = 0; i < v->shards_n; i++) {
-        led += v->shards[i].leader >= 0;
-    }
-    source_format(v, up, led, source, sizeof(source));
-    summary_show(v, source, s);
     survival_show(v, s);
     read_back_show(v, s);
     next_show(s);
     if (s->severity > SEVERITY_BLUE) {
         screen_line(s, "%s", source);
     }
-    screen_set(s, "nodes_up", json_integer(up));
+    screen_set(s, "nodes_up", json_integer(nodes_up(v)));
     screen_set(s, "nodes", json_integer(v->nodes_n));
-    screen_set(s, "shards_led", v->quorum ? json_integer(led) : json_null());
+    screen_set(s, "shards_led", v->quorum ? json_integer(shards_led(v)) : json_null());
     screen_set(s, "shards", json_integer(v->shards_n));
+    screen_set(s, "failover", v->quorum ? json_text(mode_of(v->said)) : json_null());
+    if (v->quorum) {
+        screen_line(s, "Failover: %s", mode_of(v->said));
+    }
+    rpo_show(v, s);
+    rpo_show_third(v, s);
+    show_sites(v, s);
+}
+
+/* Names the findings that are not blue and that the summary does not report, each name once. */
+static void others_add(const Mq__Verdict *verdict, struct sentence *text)
+{
+    size_t named = 0, more = verdict->left_out;
+    for (size_t i = 1; i < verdict->n_findings; i++) {
+        const Mq__Finding *f = verdict->findings[i];
+        size_t first = 1;
+        while (strcmp(verdict->findings[first]->id, f->id) != 0) {
+            first++;
+        }
+        if (f->severity > SEVERITY_BLUE && first == i && named < OTHERS_MAX) {
+            sentence_add(text, "%s%s", named++ == 0 ? "Also: " : ", ", f->id);
+        } else {
+            more += f->severity > SEVERITY_BLUE && first == i;
+        }
+    }
+    if (named == 0) {
+        sentence_add(text, "Queued mail is on one host only");
+    } else if (more > 0) {
+        sentence_add(text, " and %zu more", more);
+    }
+}
+
+static void show_short(const struct cluster_view *v, struct screen *s)
+{
+    const Mq__Verdict *verdict = v->said->verdict;
+    char line[400];
+    struct sentence last;
+    s->messages_elsewhere = true;
+    buffer_deinit(&s->notes); /* the last line counts the findings that are left out */
+    rpo_show_hosts(v, s);
+    next_show(s);
+    if (verdict->reminder > 0 && verdict->reminder <= verdict->n_findings) {
+        const Mq__Finding *f = verdict->findings[verdict->reminder - 1];
+        screen_line(s, "%s: %s", f->id, f->text);
+        screen_line(s, "next: %s", f->next);
+    }
+    if (v->quorum) {
+        screen_note(s, "Cluster %s has %u of %u nodes, and %s", v->cluster_name, nodes_up(v),
+                    v->nodes_n, verdict->survives);
+    } else {
+        source_format(v, line, sizeof(line));
+        screen_note(s, "%s", line);
+    }
+    sentence_init(&last, line, sizeof(line));
+    if (v->quorum) {
+        sentence_add(&last, "Failover: %s. ", mode_of(v->said));
+    }
+    others_add(verdict, &last);
+    screen_note(s, "%s. More: clusterctl status -v", line);
+    if (screen_height(s) > LINES_MAX) { /* advice is never cut */
+        s->rows_n = 0;
+    }
 }
 
 enum status status_once(struct ctl *c, enum exit_code *out_cluster)
@@ -422,11 +507,13 @@ enum status status_once(struct ctl *c, enum exit_code *out_cluster)
     const struct cluster_view *v = c->view;
     struct screen *s = status_screen(c, "status");
     enum severity cluster = status_severity(v->said->verdict->cluster_severity);
-    s->verdict = true;
-    show_verdict(v, s);
-    rpo_show(v, s);
-    rpo_show_third(v, s);
-    show_sites(v, s);
+    const struct options *o = &c->arguments.options;
+    summary_show(v, s);
+    if (o->output == OUTPUT_TABLE && !o->verbose && !o->nagios) {
+        show_short(v, s);
+    } else {
+        show_long(v, s);
+    }
     screen_set(s, "cluster_severity", json_text(severity_name(cluster)));
     s->code = status_exit_code(v, s->severity);
     *out_cluster = status_exit_code(v, cluster);

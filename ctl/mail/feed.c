@@ -143,7 +143,8 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
                     third != NULL ? ", and also to " : "", third != NULL ? third : "");
         screen_line(s, "  mode %s. %s", words_mode(f->mode),
                     f->can_route ? "It has passed the trial of its routing"
-                                 : "It has not passed the trial of its routing (docs/failover.md)");
+                                 : "It has not passed the trial of its routing, which also needs "
+                                   "the other hosts (docs/failover.md)");
     }
     for (size_t i = 0; i < f->n_problems; i++) {
         const Mq__FeedProblem *t = f->problems[i];

@@ -205,6 +205,11 @@ static enum status plan_named(struct move *m, const char *name)
     if (home_look(m->c, name, &u) != OK) {
         return m->c->error.status != STATUS_NOT_FOUND && m->c->error.status != STATUS_NO_SHARD
                    ? m->c->error.status
+               : m->c->arguments.args_n > 1
+                   ? ctl_refuse(m->c, STATUS_NOT_FOUND,
+                                "there is no user %.100s. To move a site or store, name only that "
+                                "one, and the target behind --to",
+                                name)
                    : store_sums_refuse(m->c, &m->ages.sums, "site, mail store or user", name);
     }
     if (add_leg(m, u.home, m->c->arguments.options.to) != OK) {
@@ -268,6 +273,7 @@ static void demand_word(struct move *m, const char *store, const char *wrong)
 {
     const struct options *o = &m->c->arguments.options;
     if (o->old_host == NULL && o->plan) {
+        m->plan->lacks = "--old-host-is-off TEXT";
         screen_note(m->plan->s, "store %s %s", text_word(store, "STORE"), wrong);
     } else {
         demand(m, "old_host", o->old_host != NULL, store, wrong);
@@ -548,8 +554,8 @@ static void conclude(const struct move *m, uint64_t took_ms, struct screen *s)
         s->severity = SEVERITY_YELLOW;
         s->code = m->ordered > 0 ? EXIT_TIMED_OUT : EXIT_DEGRADED;
         screen_summary(s, "%s not moved yet", COUNT(m->left, "user has", "users have"));
-        screen_note(s, m->ordered > 0 ? "the feeds go on trying. clusterctl status says what they "
-                                        "wait for, and clusterctl home list who is left"
+        screen_note(s, m->ordered > 0 ? "the feeds go on trying. clusterctl status -v says what "
+                                        "they wait for, and clusterctl home list who is left"
                                       : "they are new, or have got another order. To move them, "
                                         "repeat this command");
         return;

@@ -1,9 +1,11 @@
 #include "ctl/model/rpo.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "proto/mail_sums.h"
 #include "proto/record_age.h"
+#include "proto/words.h"
 
 /* How much a site has alone also depends on what the stores elsewhere still have. */
 static bool counts_are_old(const Mq__StatusView *v, const struct mail_sums *r)
@@ -90,6 +92,83 @@ void rpo_show(const struct cluster_view *v, struct screen *s)
         site_show(v->said, &r, &r.sites[i], s, sites);
     }
     screen_set(s, "rpo", json_pack("{s:n, s:o}", "accepted_mail_protected", "sites", sites));
+}
+
+/* Names the hosts of the site's stores, and returns the worst service among them. */
+static uint32_t hosts_of(const Mq__StatusView *v, const struct mail_sums *r, const char *site,
+                         json_t *out_hosts)
+{
+    bool down = false, unknown = false;
+    for (const struct mail_sum *x = r->stores; x < r->stores + r->stores_n; x++) {
+        const Mq__FeedView *f = record_feed(v, x->store);
+        if (strcmp(x->site, site) != 0) {
+            continue;
+        }
+        if (f != NULL) {
+            json_array_append_new(out_hosts, json_text(f->status->host));
+        }
+        down |= record_service(v, x->store) == SERVICE_DOWN;
+        unknown |= record_service(v, x->store) == SERVICE_UNKNOWN;
+    }
+    unknown |= json_array_size(out_hosts) == 0;
+    return down ? SERVICE_DOWN : unknown ? SERVICE_UNKNOWN : SERVICE_UP;
+}
+
+/* The count of a lost site is an upper limit only while the record knows the other sites. */
+static void risk_show(const Mq__StatusView *v, const struct mail_sums *r,
+                      const struct mail_sum *site, struct screen *s)
+{
+    char span[SPAN_TEXT_SIZE];
+    uint64_t complete_ms = position_of(r, site);
+    bool known = complete_ms != 0 && site->site[0] != '\0';
+    for (const struct mail_sum *x = r->stores; x < r->stores + r->stores_n; x++) {
+        known = known && (strcmp(x->site, site->site) == 0 ||
+                          record_age_of(v, x->store, x->complete_ms).state == RECORD_FRESH);
+    }
+    if (!known) {
+        return;
+    }
+    bool lacks = site->sole_messages > 0;
+    screen_line(s, "Mail that %s held %s ago has a copy%s%s. Newer mail is not known", site->site,
+                span_format(record_ms_since(v, complete_ms), span),
+                lacks ? ", except at most " : "",
+                lacks ? COUNT(site->sole_messages, "message", "messages") : "");
+}
+
+static int by_site(const void *a, const void *b)
+{
+    return strcmp(((const struct mail_sum *)a)->site, ((const struct mail_sum *)b)->site);
+}
+
+void rpo_show_hosts(const struct cluster_view *v, struct screen *s)
+{
+    static const struct column columns[] = {{"SITE", "site", OR_DASH},
+                                            {"HOST", "hosts", OR_DASH},
+                                            {"MAIL", "mail", AS_IS},
+                                            {"USERS", "users", AS_IS},
+                                            {"NOT COPIED", "not_copied", AS_IS},
+                                            {"LAST REPORT", "behind_seconds", AS_SPAN},
+                                            {0}};
+    struct mail_sums r;
+    mail_sums_read(v->said, &r);
+    bool old = counts_are_old(v->said, &r);
+    qsort(r.sites, r.sites_n, sizeof(r.sites[0]), by_site);
+    screen_table(s, NULL, columns);
+    for (const struct mail_sum *x = r.sites; x < r.sites + r.sites_n; x++) {
+        json_t *hosts = json_array();
+        uint32_t service = hosts_of(v->said, &r, x->site, hosts);
+        uint64_t complete_ms = position_of(&r, x);
+        screen_row(
+            s, json_pack("{s:o, s:o, s:s, s:o, s:s, s:o}", "site", json_text(x->site), "hosts",
+                         hosts, "mail", words_service(service), "users",
+                         json_count_or_null(r.whole, x->homes), "not_copied",
+                         COUNT_IF_KNOWN(x->sole_messages, old || service != SERVICE_UP),
+                         "behind_seconds",
+                         json_seconds(complete_ms != 0, record_ms_since(v->said, complete_ms))));
+        if (service != SERVICE_UP) {
+            risk_show(v->said, &r, x, s);
+        }
+    }
 }
 
 /* Does a store that is a home copy to this one as its third? */

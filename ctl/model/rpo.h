@@ -11,6 +11,9 @@
 void rpo_show_lag(const struct cluster_view *v, struct screen *s);
 /* Lines, and "rpo" in the data. */
 void rpo_show(const struct cluster_view *v, struct screen *s);
+/* For the short screen of `status`: a table with the mail hosts and the users of each site, and a
+ * line for each site whose mail host is not up. */
+void rpo_show_hosts(const struct cluster_view *v, struct screen *s);
 /* How far each store of a third site is behind. */
 void rpo_show_third(const struct cluster_view *v, struct screen *s);
 

@@ -450,6 +450,23 @@ void screen_print(const struct screen *s, const struct options *o, FILE *out)
     }
 }
 
+unsigned screen_height(const struct screen *s)
+{
+    char *text = NULL;
+    size_t size = 0;
+    unsigned lines = 0;
+    FILE *out = open_memstream(&text, &size);
+    if (out != NULL) {
+        screen_print(s, &(struct options){.output = OUTPUT_TABLE, .no_color = true}, out);
+        (void)fclose(out);
+    }
+    for (size_t i = 0; text != NULL && i < size; i++) {
+        lines += text[i] == '\n';
+    }
+    free(text);
+    return lines;
+}
+
 void hex_format(struct bytes b, char *text, size_t size)
 {
     static const char digits[] = "0123456789abcdef";

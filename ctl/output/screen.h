@@ -90,6 +90,8 @@ void screen_message_more(struct screen *s, uint64_t since_ms, const char *avoid)
 /* Tables and sentences are at most 100 columns wide, except with -o wide. A cell that does not
  * fit is cut and ends in ~. Colours appear only when `out` is a terminal that wants them. */
 void screen_print(const struct screen *s, const struct options *o, FILE *out);
+/* How many lines a terminal gets from screen_print(). 0: memory has run out. */
+unsigned screen_height(const struct screen *s);
 /* "\033[31m" and its like, and what ends it; both empty where colours are not wanted. */
 bool screen_coloured(const struct options *o, FILE *out);
 #define COLOUR_END "\033[0m"

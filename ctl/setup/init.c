@@ -442,8 +442,8 @@ static void show_binding(struct screen *s)
     s->verbatim = true;
     screen_note(
         s,
-        "Name the new nodes in each mailfeed.conf, and restart mailfeed. clusterctl status then "
-        "names each home that has moved since the backup.");
+        "Name the new nodes in each mailfeed.conf, and restart mailfeed. clusterctl status -v "
+        "then names each home that has moved since the backup.");
 }
 
 static void show(const struct layout_run *r, struct screen *s)

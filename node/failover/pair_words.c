@@ -19,7 +19,7 @@ static const struct {
     [PAIR_IS_STURDY] = {"quorum", "the quorum survives the loss of either site",
                         "the quorum would not survive the loss of the site of @"},
     [PAIR_IS_READY] = {"ready", "both hosts route and serve their users",
-                       "@ is silent, or has not passed its trial"},
+                       "@ is silent or sick, or has not passed its trial"},
     [PAIR_HAS_LOSS] = {"loss", NULL, NULL},
     [PAIR_HAS_SURVIVOR] = {"survivor", "@ is well, and has had a quorum for 10s",
                            "@ is silent or sick, or has not had a quorum for 10s"},
@@ -68,6 +68,11 @@ void pair_words_condition(const struct pair_facts *f, const struct pair_plan *p,
     sentence_add(s, "%.*s", (int)n, text);
     if (text[n] == '@') {
         sentence_add(s, "%s%s", f->pair.stores[p->host[c]], text + n + 1);
+    }
+    if (c == PAIR_IS_RESTED && !p->holds[c]) {
+        char span[SPAN_TEXT_SIZE];
+        sentence_add(s, ", which ends in %s",
+                     span_format(f->pair.moved_ms + f->interval_min_ms - f->wall_ms, span));
     }
 }
 

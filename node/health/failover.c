@@ -24,9 +24,9 @@ static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struc
     const char *lost = p->stores[0], *survivor = p->stores[1];
     const Mq__FeedView *feed = record_feed(v, lost);
     uint64_t left = homes_of(sums, lost);
-    bool over = p->stage == PAIR_MOVED && left == 0 && sums->whole;
+    bool empty = left == 0 && sums->whole, over = empty && p->stage == PAIR_MOVED;
     struct finding *at = findings_add(f, over ? FINDING_FAILED_OVER : FINDING_FAILING_OVER,
-                                      over ? SEVERITY_ORANGE : SEVERITY_RED, lost);
+                                      empty ? SEVERITY_ORANGE : SEVERITY_RED, lost);
     at->since_ms = record_ms_since(v, p->since_ms);
     finding_text(at, &s);
     if (over) {
@@ -37,6 +37,11 @@ static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struc
                     "bring %s back. It catches up by itself. Then: clusterctl failback %s",
                     text_word(feed != NULL ? feed->status->host : "", "the lost host"),
                     text_word(feed != NULL ? feed->status->site : "", "SITE"));
+        return;
+    }
+    if (empty) {
+        sentence_add(&s, "the host of store %s is lost. No user lives there", lost);
+        text_format(at->next, sizeof(at->next), "bring that host back");
         return;
     }
     sentence_add(&s, "%s of store %s %s no mail. Store %s %s",
@@ -80,8 +85,11 @@ static void unarmed(const Mq__StatusView *v, const char *store, const Mq__PairVi
                      ". The host of %s has not confirmed that, and may still stop without a lease",
                      p->still_armed);
     }
+    bool rests = p != NULL && i < p->n_conditions && strcmp(p->conditions[i]->name, "rested") == 0;
     text_format(at->next, sizeof(at->next), "%s",
-                v->paused ? "clusterctl resume" : "clusterctl explain");
+                v->paused ? "clusterctl resume"
+                : rests   ? "wait. The pair then arms itself"
+                          : "clusterctl explain");
 }
 
 static bool has_pair(const Mq__StatusView *v, const char *store)

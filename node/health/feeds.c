@@ -179,6 +179,7 @@ static void problem(const struct judged *j, const Mq__FeedStatus *s, const Mq__F
     words_of_problem(p, &words);
     count_alike(s, p, at);
     at->id = words.id;
+    at->problem = p->kind;
     at->cause = p->cause;
     if (named && at->users == 1) {
         text_format(at->object, sizeof(at->object), "%s: %s", s->host, p->object);

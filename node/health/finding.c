@@ -58,7 +58,7 @@ struct finding *findings_add(struct findings *f, enum finding_kind kind, enum se
     f->severity = severity_higher(f->severity, severity);
     at->kind = kind;
     at->id = finding_name(kind);
-    at->feed = at->cause = at->named_n = 0;
+    at->feed = at->problem = at->cause = at->named_n = 0;
     at->users = 0;
     at->severity = severity;
     at->since_ms = AGE_UNKNOWN;

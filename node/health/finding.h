@@ -85,6 +85,7 @@ struct finding {
     unsigned feed;     /* it is about feeds[feed - 1] of the status view; 0 = about no feed */
     char object[512];  /* node, site, shard or mail host; "" = the cluster, or several */
     uint64_t since_ms; /* an age; AGE_UNKNOWN */
+    uint32_t problem;  /* enum problem_kind of FINDING_FEED_PROBLEM; otherwise 0 */
     /* For the pager: the cause of a feed's problem, how many users have it, and hashes of the names
      * that are known. */
     uint32_t cause;

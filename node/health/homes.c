@@ -6,6 +6,8 @@
 #include "proto/record_age.h"
 #include "proto/words.h"
 
+#define LAST_WORD_MS 1000u /* a feed that ends with its nodes may seem to speak so much later */
+
 static uint64_t least(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
@@ -83,9 +85,49 @@ static void judge_store(const struct observation *o, const Mq__StatusView *v,
     advise(x, feed, sure, at);
 }
 
-void homes_judge(const struct observation *o, const Mq__StatusView *v, const struct mail_sums *sums,
+/* A feed counts as silent some seconds later than the nodes that have burned with it. */
+static bool unheard_since_its_site(const Mq__FeedView *feed, const struct findings *f)
+{
+    for (const struct finding *at = f->items; at < f->items + f->n; at++) {
+        if (at->kind == FINDING_SITE_DOWN && strcmp(at->object, feed->status->site) == 0) {
+            return feed->age_ms + LAST_WORD_MS > at->since_ms;
+        }
+    }
+    return false;
+}
+
+static enum mail_service service_of(const Mq__FeedView *feed, const struct findings *f)
+{
+    const Mq__FeedStatus *s = feed->status;
+    if (feed->silent || unheard_since_its_site(feed, f)) {
+        return SERVICE_UNKNOWN;
+    }
+    if (record_feed_problem(s, PROBLEM_DOVECOT) != NULL ||
+        record_feed_problem(s, PROBLEM_PROBE) != NULL ||
+        record_feed_problem(s, PROBLEM_FENCED) != NULL) {
+        return SERVICE_DOWN;
+    }
+    return s->sweep_end_ms != 0 || s->facts != NULL ? SERVICE_UP : SERVICE_UNKNOWN;
+}
+
+struct homes_count homes_count(const Mq__StatusView *v, const struct mail_sums *sums)
+{
+    struct homes_count n = {0};
+    for (const struct mail_sum *x = sums->stores; x < sums->stores + sums->stores_n; x++) {
+        uint32_t service = record_service(v, x->store);
+        n.all += x->homes;
+        n.down += service == SERVICE_DOWN ? x->homes : 0;
+        n.unknown += service == SERVICE_UNKNOWN ? x->homes : 0;
+    }
+    return n;
+}
+
+void homes_judge(const struct observation *o, Mq__StatusView *v, const struct mail_sums *sums,
                  struct findings *f)
 {
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        v->feeds[i]->service = service_of(v->feeds[i], f);
+    }
     for (unsigned i = 0; v->quorum && i < sums->stores_n; i++) {
         if (sums->stores[i].homes > 0 && sums->stores[i].store[0] != '\0') {
             judge_store(o, v, &sums->stores[i], f);

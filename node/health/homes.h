@@ -12,8 +12,14 @@
 #include "node/health/finding.h"
 #include "proto/mail_sums.h"
 
-/* Call feeds_judge() first. */
-void homes_judge(const struct observation *o, const Mq__StatusView *v, const struct mail_sums *sums,
+/* Also sets `service` of each feed in the view. Call feeds_judge() first. */
+void homes_judge(const struct observation *o, Mq__StatusView *v, const struct mail_sums *sums,
                  struct findings *f);
+
+/* Users by the service of their home. The counts are lower limits unless the sums are whole. */
+struct homes_count {
+    uint64_t all, down, unknown;
+};
+struct homes_count homes_count(const Mq__StatusView *v, const struct mail_sums *sums);
 
 #endif

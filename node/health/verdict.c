@@ -1,5 +1,7 @@
 #include "node/health/verdict.h"
 
+#include <inttypes.h>
+
 #include "base/text.h"
 #include "node/health/changes.h"
 #include "node/health/condition.h"
@@ -11,6 +13,7 @@
 #include "node/health/homes.h"
 #include "node/health/leaders.h"
 #include "node/health/mail.h"
+#include "proto/words.h"
 
 static void headline(struct verdict *v)
 {
@@ -55,34 +58,83 @@ void verdict_judge(const struct observation *o, struct verdict *out_v)
     headline(out_v);
 }
 
-static void add_mail(const struct verdict *v, struct sentence *s)
+/* Says nothing where the worst finding is the better answer: a mail host reports a problem. */
+static void add_users(const struct verdict *v, const Mq__StatusView *view,
+                      const struct mail_sums *sums, struct sentence *s)
 {
-    if (v->mail_told || v->mail.severity == SEVERITY_OK) {
-        bool named = v->mail.severity > SEVERITY_BLUE;
-        sentence_add(s, "%s%s%s%s", s->used > 0 ? ". " : "", named ? v->mail.id : "",
-                     named ? ": " : "", v->mail.text);
+    bool well = v->findings.severity <= SEVERITY_BLUE;
+    struct homes_count n = homes_count(view, sums);
+    const char *all = COUNT(n.all, "user", "users");
+    bool troubled = false; /* a host that is up may still fail some of its users */
+    for (const struct finding *f = v->findings.items; f < v->findings.items + v->findings.n; f++) {
+        troubled = troubled || f->kind == FINDING_FEED_PROBLEM;
+    }
+    if (!well && v->findings.items[0].kind == FINDING_FEED_PROBLEM) {
+        return;
+    }
+    if (!sums->whole) {
+        sentence_add(s, "%s", !well && view->n_feeds > 0 ? "it is not known who is served" : "");
+    } else if (n.down > 0) {
+        sentence_add(s, "%" PRIu64 " of %s %s no mail", n.down, all, n.down == 1 ? "has" : "have");
+    } else if (n.unknown > 0 && !well) {
+        sentence_add(s, "it is not known whether %" PRIu64 " of %s %s served", n.unknown, all,
+                     n.unknown == 1 ? "is" : "are");
+    } else if (n.unknown == 0 && n.all > 0 && !troubled) {
+        sentence_add(s, "%s %s served", all, n.all == 1 ? "is" : "are");
     }
 }
 
-/* The summary speaks of mail, and then of the cluster that keeps the record. Users who have no mail
- * come before both. Mail of which nothing is known is left out when the cluster has a problem. */
-static void summarize(struct verdict *v)
+static void add_mail(const struct verdict *v, struct sentence *s)
+{
+    if (v->mail.severity > SEVERITY_BLUE) {
+        sentence_add(s, "%s%s: %s", s->used > 0 ? ". " : "", v->mail.id, v->mail.text);
+    } else if (v->mail_told || v->mail.severity == SEVERITY_OK) {
+        sentence_add(s, "%s%s", s->used > 0 ? ", and " : "", v->mail.text);
+    }
+}
+
+/* The summary speaks of users, of their mail, and then of the cluster that keeps the record. Mail
+ * of which nothing is known is left out when the cluster has a problem. */
+static void summarize(struct verdict *v, const Mq__StatusView *view, const struct mail_sums *sums)
 {
     struct sentence s;
     bool well = v->findings.severity <= SEVERITY_BLUE;
-    bool users_first = v->findings.severity >= SEVERITY_ORANGE &&
-                       v->findings.items[0].kind >= FINDING_FAILING_OVER;
     v->mail_told = v->mail.severity > (well ? SEVERITY_OK : SEVERITY_BLUE);
     v->summary_severity = severity_higher(v->findings.severity, v->mail.severity);
     sentence_init(&s, v->summary, sizeof(v->summary));
-    if (!users_first) {
+    if (v->findings.severity >= SEVERITY_ORANGE &&
+        v->findings.items[0].kind >= FINDING_FAILING_OVER) { /* it speaks of users itself */
+        sentence_add(&s, "%s", v->headline);
+        if (v->mail_told) {
+            add_mail(v, &s);
+        }
+    } else {
+        add_users(v, view, sums, &s);
+        bool users_told = s.used > 0;
         add_mail(v, &s);
-    }
-    sentence_add(&s, "%s%s", s.used > 0 ? ". " : "", well ? "The cluster is well" : v->headline);
-    if (users_first && v->mail_told) {
-        add_mail(v, &s);
+        if (!well || !users_told) {
+            sentence_add(&s, "%s%s", s.used > 0 ? ". " : "",
+                         well ? "The cluster is well" : v->headline);
+        }
     }
     text_clean(v->summary);
+}
+
+/* A worse finding must not hide that users wait for the operator, or that they have moved. Most
+ * blue findings end by themselves. These do not, and only a well cluster has time for them. */
+static unsigned reminder_of(const struct findings *f)
+{
+    bool well = f->severity == SEVERITY_BLUE;
+    for (unsigned i = well ? 0 : 1; i < f->n; i++) {
+        const struct finding *at = &f->items[i];
+        if (at->problem == PROBLEM_FENCED || at->problem == PROBLEM_TAKEOVER ||
+            (at->kind == FINDING_FAILED_OVER && f->severity <= SEVERITY_YELLOW) ||
+            (well && (at->kind == FINDING_DRAINED || at->kind == FINDING_LEVEL ||
+                      at->kind == FINDING_DELETED))) {
+            return i + 1;
+        }
+    }
+    return 0;
 }
 
 void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struct verdict *v)
@@ -97,5 +149,6 @@ void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struc
     headline(v);
     mail_judge(view, &sums, findings_have(&v->findings, FINDING_HELD), &v->mail);
     v->whole = sums.whole && v->findings.left_out == 0;
-    summarize(v);
+    v->reminder = reminder_of(&v->findings);
+    summarize(v, view, &sums);
 }

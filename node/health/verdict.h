@@ -15,8 +15,9 @@ struct verdict {
     char survives[FINDING_TEXT_SIZE]; /* "survives 1 site or any 2 nodes"; "" without a quorum */
     const char *next, *avoid;         /* into findings; "" = nothing */
     struct finding mail;
-    bool mail_told; /* the summary reports `mail` as a finding */
-    bool whole;     /* a quorum confirms it, all shards are counted, and no finding is left out */
+    bool mail_told;    /* the summary reports `mail` as a finding */
+    unsigned reminder; /* findings.items[reminder - 1] is a further one for the operator */
+    bool whole; /* a quorum confirms it, all shards are counted, and no finding is left out */
     char summary[1024]; /* the first line of `status`; cleaned */
     enum severity summary_severity;
 };

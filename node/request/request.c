@@ -204,7 +204,7 @@ static const char *text_of(const struct request *r, enum status s)
         case STATUS_UNPROTECTED:
             return "a site is behind, and the log of the witness is full, so only one site would "
                    "have this write. Nothing was changed. What to do: repair that site or the "
-                   "network to it (clusterctl status names it), or let writes go on: clusterctl "
+                   "network to it (clusterctl status -v names it), or let writes go on: clusterctl "
                    "config set raft.unprotected_writes yes --plan";
         case STATUS_UNKNOWN_OUTCOME:
             return "the change may still be made. What to do: ask again with the same session and "

@@ -20,7 +20,7 @@ static void on_newest(struct request *own, const struct response *a)
     } else {
         request_refuse(r, STATUS_VERSION,
                        "the cluster's feature level does not have this command yet. What to do: "
-                       "clusterctl status says when the level can be raised");
+                       "clusterctl status -v says when the level can be raised");
     }
 }
 

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# cluster.sh: a whole cluster on loopback, for suites, proofs, the bench and the demo. Sourced.
+# cluster.sh: a whole cluster on loopback, for suites, proofs and the bench. Sourced.
 #
 #   cluster_init DIR LAYOUT    writes the topology, certificates and configurations to DIR/cluster.
 #                              LAYOUT is one of:

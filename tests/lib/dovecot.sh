@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # dovecot.sh: runs a private Dovecot (2.3 or 2.4) that leaves the system's files alone. It has its
-# own directories and loopback ports, and takes its users from a passwd-file. Test suites and the
-# demo source this file.
+# own directories and loopback ports, and takes its users from a passwd-file. Test suites source
+# this file.
 #
 #   dovecot_start DIR [IMAP_PORT [LMTP_PORT]]
 #                         writes DIR/dovecot.conf and starts Dovecot. A port that is 0 or missing

@@ -9,7 +9,7 @@ says "clusterctl user assign $CASE SHARD"
 began=$SECONDS
 cluster_user "$CASE" mail || fail "user $CASE"
 holds "$CASE" 'INBOX 2'
-no_advice() { ! grep -q "user assign $CASE" <<<"$(cluster_ctl status)"; }
+no_advice() { ! grep -q "user assign $CASE" <<<"$(cluster_ctl status -o wide)"; }
 until no_advice; do
     [[ $((SECONDS - began)) -lt $((60 * ${MQ_PATIENCE:-1})) ]] || fail 'status still asks for the assignment'
     sleep 0.2

@@ -162,7 +162,7 @@ fate_equals_() { [[ $(fate_ "$1") == "$2" ]]; }
 fate_is() { until_ 20 fate_equals_ "$@" || fail "$1 is $(fate_ "$1"), not $2: $(grep " $1: " "$HOST/p/log/mail.log")"; }
 
 status_says_() {
-    cluster_ctl status >"$HOST/status" 2>&1
+    cluster_ctl status -o wide >"$HOST/status" 2>&1
     tr -s ' \n' ' ' <"$HOST/status" | grep -qE -- "$1"
 }
 status_lacks_() { ! status_says_ "$1"; }

@@ -31,7 +31,7 @@ LOGS = TOP / "build/test-logs"
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 
-pytest_plugins = ["programs", "lib.fixtures", "lib.old_commit"]
+pytest_plugins = ["programs", "lib.containers", "lib.fixtures", "lib.old_commit"]
 
 
 # ---- which tests run, in which order, and for how long -------------------------------------------

@@ -1,4 +1,4 @@
-/* A writer of dictionary entries, for demos and proofs that look at a cluster from outside.
+/* A writer of dictionary entries, for tests that look at a cluster from outside.
  *
  *   writer --nodes H:P,H:P --ca F --cert F --key F --user U [--links 2] [--name N] [--value 200]
  *          [--state FILE]

@@ -1,4 +1,6 @@
 """An accident at the home does not reach the copy, and the copy takes over from a lost site."""
+import time
+
 import pytest
 
 from lib import repairs
@@ -17,8 +19,17 @@ def test_mail_that_no_client_has_deleted_stays_until_it_is_released(sites, beiji
     sites.wait_until_equal(ANNA)
     eventually(cluster.says_all_mail_is_twice)
 
-    beijing.loses_message_files(ANNA)
+    # While a delivery locks the Maildir, Dovecot's listing counts the lost mail with the new.
+    old_files = beijing.dovecot.message_files(ANNA)
+    lock = beijing.dovecot.home(ANNA) / "Maildir/dovecot-uidlist.lock"
+    beijing.feed.freeze()
     beijing.dovecot.deliver(ANNA, 2)
+    eventually(lambda: lock.touch(exist_ok=False) is None)
+    for file in old_files:
+        file.unlink()
+    beijing.feed.thaw()
+    time.sleep(3)  # nothing shows that the feed has looked
+    lock.unlink()
     eventually(cluster.held_users, equals={ANNA})
     eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=42)
 
@@ -74,7 +85,7 @@ def test_new_mail_hides_no_home_that_went_back_to_a_snapshot(sites, beijing, sha
         eventually(cluster.held_users, equals={ANNA})
     anna.gets_mail_by_lmtp(at=beijing, count=new)
     beijing.feed.start() if feed == "is off" else beijing.feed.thaw()
-    eventually(lambda: "clusterctl repair" in cluster.screen("status"), seconds=90)
+    eventually(lambda: "clusterctl repair" in cluster.details(), seconds=90)
 
     cluster.change(f"repair {ANNA}", confirm=ANNA)
     repairs.assert_a_clean_end(sites, ANNA)

@@ -62,7 +62,7 @@ def test_the_scrub_finds_damage_and_repair_takes_the_good_side(sites, beijing, s
     beijing.dovecot.adm(rf"flags add -u {ANNA} '\Seen Urgent' mailbox INBOX uid 1:5")
     sites.wait_until_equal(ANNA)
     eventually(cluster.says_all_mail_is_twice)
-    eventually(lambda: "All copied mail was read back at both sites" in cluster.screen("status"))
+    eventually(lambda: "All copied mail was read back at both sites" in cluster.details())
 
     # Wrong flags need no operator.
     flags = beijing.dovecot.contents(ANNA)

@@ -25,7 +25,7 @@ def move(cluster, user, to):
 
 def follow_advice(cluster):
     advice = eventually(lambda: re.search(r"confirm it: clusterctl failover (\S+) --to (\S+) ",
-                                          cluster.screen("status")))
+                                          cluster.details()))
     move(cluster, *advice.groups())
     eventually(lambda: "MQ-HOME-UNCONFIRMED" not in cluster.findings())
 
@@ -108,7 +108,7 @@ def test_no_record_turns_the_direction_round(sites, beijing, shanghai, cluster, 
     bind(beijing.feed, new, bind_command)
     is_copied_from_shanghai()
     assert new.home_of(ANNA) == "beijing"
-    eventually(lambda: "home of 2 users" in new.screen("status"))
+    eventually(lambda: "home of 2 users" in new.details())
     move(new, BO, "shanghai")
     eventually(lambda: BO not in new.findings()["MQ-HOME-UNCONFIRMED"]["text"])
     follow_advice(new)

@@ -72,7 +72,7 @@ def test_no_accident_takes_mail_from_the_copy(sites, beijing, shanghai, cluster,
     # 2. A volume is not mounted. Dovecot makes a new INBOX, and the ledger ignores its mail.
     home.home(volume.user).rename(lab.dir / "volume")
     home.deliver(volume.user, 2)
-    eventually(lambda: volume.user in cluster.screen("status"))
+    eventually(lambda: volume.user in cluster.details())
 
     # 3. The layout of the folders is lost.
     home.set_userdb_fields(layout.user, "")
@@ -114,7 +114,7 @@ def test_no_accident_takes_mail_from_the_copy(sites, beijing, shanghai, cluster,
     eventually(lambda: last.deleted & set(last.reads(at=shanghai)), equals=set())
     sites.wait_until_equal(moves.user, *ordinary)
     eventually(lambda: set(letters) <= set(old.reads(at=beijing)))
-    eventually(lambda: stray.user in cluster.screen("status"))
+    eventually(lambda: stray.user in cluster.details())
 
     # New mail still reaches the copy.
     for client in (stray, layout, half, fast, *locked):

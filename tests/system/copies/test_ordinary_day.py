@@ -130,7 +130,7 @@ def test_an_ordinary_day_pages_nobody_and_lost_mail_pages_once(sites, beijing, s
     assert page.startswith(f"red HELD: 2 users have lost 40 messages in 4 mailboxes "
                            f"({anna.user} {bo.user})")
     hint = f"next: clusterctl repair {anna.user} --plan"
-    eventually(lambda: hint in cluster.screen("status", code=EXIT_RED))  # an election may intervene
+    eventually(lambda: hint in cluster.details(code=EXIT_RED))  # an election may intervene
     time.sleep(PAGER_SECONDS if full else 0)
     assert pager.pages("") == [*pages_of_the_start, page]
     for client in (anna, bo):

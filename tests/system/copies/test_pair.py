@@ -129,7 +129,7 @@ def test_copy_off_stops_the_copying_and_copy_pair_goes_on(sites, beijing, cluste
 
     switch_off(cluster, beijing)
     beijing.dovecot.deliver(ANNA)
-    eventually(lambda: re.search("YELLOW MAIL_ONCE.*copy pair", cluster.screen("status")))
+    eventually(lambda: re.search("YELLOW .*MAIL_ONCE.*copy pair", cluster.screen("status")))
     assert sites.differences(ANNA) != []
 
     sites.pair()
@@ -142,4 +142,4 @@ def test_two_hosts_with_one_storage_are_no_two_copies(sites, beijing, shanghai, 
     sites.start(ANNA, format="maildir", paired=False)
     beijing.dovecot.deliver(ANNA)
     sites.pair()
-    eventually(lambda: "sees the same files" in cluster.screen("status", code=EXIT_YELLOW))
+    eventually(lambda: "sees the same files" in cluster.details(code=EXIT_YELLOW))

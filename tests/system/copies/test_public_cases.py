@@ -249,8 +249,8 @@ def test_damaged_maildirs_are_repaired_also_over_quota(sites, beijing, shanghai,
     for file in (beijing.dovecot.home(uidlist) / "Maildir").glob("dovecot*"):
         file.unlink()
     eventually(lambda: [user for user in (emptied, cut, uidlist)
-                        if user not in cluster.screen("status")], equals=[])
-    assert re.search(r"UID 2 in mailbox \W?INBOX", cluster.screen("status"))
+                        if user not in cluster.details()], equals=[])
+    assert re.search(r"UID 2 in mailbox \W?INBOX", cluster.details())
 
     eventually(lambda: len(cluster.ask("repair beijing --plan")["users"]), equals=3)
     cluster.change("repair beijing", confirm="beijing")
@@ -300,4 +300,4 @@ def test_a_missing_attachment_stops_no_other_mail(sites, beijing, shanghai, clus
     sites.pair()
     eventually(lambda: shanghai.dovecot.fetch(ANNA, "uid"), equals=[("1",), ("3",)])
     eventually(lambda: re.search(r"UID 2 in mailbox \W?INBOX.*No such file",
-                                 cluster.screen("status")))
+                                 cluster.details()))

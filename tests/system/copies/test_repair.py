@@ -66,7 +66,7 @@ def test_restore_refills_a_new_disk_although_the_feed_is_killed(sites, beijing, 
     anna.deletes([letters[7]], at=beijing)
     new_mail = listing(beijing, ANNA, "mailbox guid")
     beijing.feed.start()
-    eventually(lambda: "repair" in cluster.screen("status"))
+    eventually(lambda: "repair" in cluster.details())
     eventually(lambda: cluster.ask(f"repair {ANNA} --plan")["messages"], equals=130)
 
     with mail_keeps_coming(anna, at=beijing):
@@ -191,7 +191,7 @@ def test_a_swap_that_fails_half_way_is_finished_later(sites, cluster, ledger, an
         site.feed.crash()
         site.feed.start()
     eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=5)
-    eventually(lambda: "Directory not empty" in cluster.screen("status"))
+    eventually(lambda: "Directory not empty" in cluster.details())
 
     obstacle.unlink()
     assert_all_is_well(sites, ledger)

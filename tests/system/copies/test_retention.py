@@ -118,7 +118,7 @@ def test_only_the_end_of_the_retention_destroys_mail(sites, beijing, shanghai, c
     kept = (copy.dir / "kept").rename(copy.dir / "away")
     copy.kept.mkdir()  # the mount point of a disk that is missing
     anna.deletes(letters[:2], at=beijing)
-    eventually(lambda: "cannot keep deleted mail" in cluster.screen("status"))
+    eventually(lambda: "cannot keep deleted mail" in cluster.details())
     assert set(anna.reads(at=shanghai)) == set(letters)
     kept.rename(copy.dir / "kept")
     sites.wait_until_equal(ANNA)
@@ -253,7 +253,7 @@ def test_a_full_disk_stops_the_copying_and_destroys_nothing(sites, beijing, shan
     ballast.write_bytes(bytes(12 << 20))
     eventually(lambda: pager.pages("red MQ-COPY-DISK-FULL"))
     late = anna.gets_mail_by_lmtp(at=beijing)
-    eventually(lambda: "a disk of store shanghai is full" in cluster.screen("status"))
+    eventually(lambda: "a disk of store shanghai is full" in cluster.details())
     assert ledger.lost(shanghai) == [(ANNA, *late)]
     assert kept_at(shanghai) == 2
 

@@ -206,7 +206,7 @@ def test_the_guide_leads_from_the_replicator_to_dovecot_2_4(hosts, cluster, lab,
         follow_guide(number)
     eventually(lambda: cluster.ctl("copy check"))  # the doveadm port is closed, too
     # The stores count as reported, although bo has no mail.
-    eventually(lambda: re.search(r"the record is \d", cluster.screen("status")))
+    eventually(lambda: re.search(r"the record is \d", cluster.details()))
 
     before = mx1.mail()
     for host in (mx2, mx1):

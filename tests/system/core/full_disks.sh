@@ -34,7 +34,7 @@ fill_disk() { # NODE: while it leads the shard
     until_ 60 led_elsewhere "$node" || complain "$node leads with a full disk"
     until_ 60 writes "$node" || complain "no write while the disk of $node is full"
     cluster_running "$node" || complain "$node has ended"
-    cluster_ctl status 2>/dev/null | grep -i disk | head -n 2
+    cluster_ctl status -o wide 2>/dev/null | grep -i disk | head -n 2
     rm -f "$CLUSTER_DIR/$node/data/ballast"
     until_ 150 whole || complain "not whole after the disk of $node had space again: $(cluster_missing_ '')"
     echo "$node: its disk was full, $(cluster_leader mail) leads"

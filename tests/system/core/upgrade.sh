@@ -72,7 +72,7 @@ refused() { # WHY: the level can't be raised
     sed 's/^/  /' "$DIR/set"
 }
 status_says() {
-    cluster_ctl status >"$DIR/status" 2>/dev/null
+    cluster_ctl status -o wide >"$DIR/status" 2>/dev/null
     grep -q "$1" "$DIR/status"
 }
 raise() {

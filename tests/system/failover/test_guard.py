@@ -86,4 +86,6 @@ def test_a_guard_kills_nothing_in_its_own_cgroup(lab):
     guard = start_guard(lab, cgroup, "sh", "-c", 'echo $$ >"$0/cgroup.procs"; exec "$@"',
                         cgroup.path)
     assert order(lab, ARM) == ARMED | FENCES
-    assert len(cgroup.processes()) > 3 and "guard.fenced" not in guard.log()
+    now = len(cgroup.processes())
+    eventually(lambda: len(cgroup.processes()) > now + 1)  # the server still forks
+    assert "guard.fenced" not in guard.log()

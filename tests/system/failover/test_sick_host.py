@@ -40,12 +40,13 @@ def test_users_leave_a_dead_dovecot_unless_their_copy_is_behind(sites, beijing, 
         site.guard.cgroup.kill()
     eventually(lambda: conditions(cluster)["loss"])
     assert not conditions(cluster)["survivor"] and sites.stage() == "armed"
-    assert "NOT MET shanghai is silent or sick" in cluster.screen("explain")
+    eventually(lambda: "BLOCKS shanghai is silent or sick" in cluster.screen("explain"))
 
     shanghai.guard.start_dovecot()
     eventually(lambda: anna.appends(at=shanghai))
     advice = eventually(lambda: cluster.findings()["MQ-HOME-WAITS"])
     assert "max_lag" in advice["text"] and f"failover --user {CARL}" in advice["hint"]
+    eventually(lambda: f"failover --user {CARL}" in cluster.screen("status"))
     eventually(sites.stage, equals="unarmed")
     tries = len(shanghai.feed.events("home.not_taken"))
     eventually(lambda: len(shanghai.feed.events("home.not_taken")) > tries + 1)

@@ -90,7 +90,8 @@ def homes(cluster):
 @pytest.mark.seconds(120, full=900)
 def test_users_at_work_move_and_come_back(sites, beijing, shanghai, cluster, ledger, full):
     users = [f"u{n}@beijing.test" for n in range(200 if full else 4)]
-    sites.start(*users, delay_ms=15, nodes=THREE_NODES, mode="manual")
+    sites.start(*users, dovecot=routing.with_many_logins, delay_ms=15, nodes=THREE_NODES,
+                mode="manual")
     for user in users:
         ledger.client(user).appends(at=beijing)
     assert ledger.lost(beijing) == []  # the ledger notes the UIDs

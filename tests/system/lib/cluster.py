@@ -27,6 +27,7 @@ preference = beijing shanghai
 """
 # Tests share two busy processors. Fewer heartbeats cost less, and cause fewer elections.
 SETTINGS = {"raft.heartbeat": "150ms", "raft.election_timeout": "1s"}
+ALL_MAIL_IS_TWICE = r"(\d+ users? (is|are) served, and )?all recorded mail exists at two sites"
 OF_A_STALL = {"NO_QUORUM", "QUORUM_LOST", "QUORUM_MARGIN", "NO_LEADER", "UNCONFIRMED", "SITE_DOWN"}
 EXIT_YELLOW, EXIT_RED, EXIT_NO_QUORUM = 10, 11, 12
 
@@ -186,6 +187,10 @@ class Cluster:
         done = self.ctl(line, code)
         return " ".join((done.stdout + done.stderr).split())
 
+    def details(self, code=None):
+        """Returns the long screen of `status`, which has all findings."""
+        return self.screen("status -o wide", code)
+
     def answer(self, line):
         """Returns the whole JSON answer. It may report a problem, but the command must work."""
         done = self.ctl(f"-o json {line}", code=None)
@@ -213,7 +218,7 @@ class Cluster:
     def show_status(self):
         """After a failure: a log has only events, and this has the state in which they ended."""
         if any(node.is_running() for node in self.nodes.values()):
-            for line in ("status", "copy status"):
+            for line in ("status -o wide", "copy status"):
                 done = self.ctl(line, code=None)
                 print(f"---- clusterctl {line}\n{done.stdout}{done.stderr}")
 
@@ -235,7 +240,7 @@ class Cluster:
     def says_all_mail_is_twice(self):
         status = self.answer("status")
         return (status["severity"] in ("ok", "blue")
-                and status["summary"].startswith("all recorded mail exists at two sites"))
+                and re.match(ALL_MAIL_IS_TWICE, status["summary"]) is not None)
 
     def held_users(self):
         return {row["user"] for row in self.ask("held list")["held"]}

@@ -13,6 +13,7 @@ from lib.cluster import Cluster
 from lib.lab import Lab
 from lib.ledger import Ledger
 from lib.link import Link
+from lib.machines import Machines
 from lib.sites import Sites
 
 
@@ -53,6 +54,14 @@ def beijing(sites):
 @pytest.fixture
 def shanghai(sites):
     return sites.shanghai
+
+
+@pytest.fixture
+def machines(request, lab, image_tag, run):
+    machines = Machines(lab, image_tag, run)
+    failed_before = request.session.testsfailed
+    yield machines
+    machines.remove(show_logs=request.session.testsfailed > failed_before)
 
 
 @pytest.fixture

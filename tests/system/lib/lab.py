@@ -66,11 +66,15 @@ class Lab:
         for process in processes:
             process.kill()
 
-    def close(self, failed):
-        crashes = [f"{each.name} has crashed." for each in self.processes if each.has_crashed()]
+    def end(self):
+        """Ends all processes, and leaves the files."""
         self.burn(self.processes)
         for cleanup in self.cleanups:
             cleanup()
+
+    def close(self, failed):
+        crashes = [f"{each.name} has crashed." for each in self.processes if each.has_crashed()]
+        self.end()
         if failed or crashes:
             for process in self.processes:
                 process.show_log()

@@ -160,6 +160,9 @@ class Client:
                     if folders(imap) == listed:
                         raise
 
+    def reads_in(self, imap, folder="INBOX"):
+        return [id for id, _ in self._read(imap, folder)]
+
     def deletes(self, ids, at, folder="INBOX"):
         with self.imap(at) as imap:
             found = [(id, uid) for id, uid in self._read(imap, folder, readonly=False) if id in ids]

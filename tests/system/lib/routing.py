@@ -69,6 +69,12 @@ service anvil {{
 }}"""
 
 
+def with_many_logins(dovecot):
+    """`mailfeed configure` advises this."""
+    setting = {"2.3": "service_count = 0", "2.4": "restart_request_count = unlimited"}
+    return f"service imap-login {{\n  {setting[dovecot.version]}\n}}"
+
+
 def is_in_force(site, mode):
     """Dovecot looks at its files once a second."""
     routes = site.dovecot.dir / "map/routes"

@@ -89,7 +89,8 @@ class Sites:
         paired    the feeds copy from the start; otherwise they wait for pair()
         delay_ms  the sites talk through the link, which delays each direction so long
         settings  more settings for all nodes
-        mode      the hosts can route, and failover.mode has this value. It needs root
+        mode      the hosts can route, and failover.mode has this value. It needs root.
+                  Sites that are not paired wait for set_mode()
         """
         link = None if delay_ms is None else self.link
         self.cluster.create(nodes, settings, link=link)
@@ -120,7 +121,7 @@ class Sites:
             site.feed.start()
         for site in self:  # Dovecot drops its hints until then
             eventually(lambda: site.feed.events("feed.started"))
-        if mode in ("manual", "auto"):
+        if paired and mode in ("manual", "auto"):
             self.set_mode(mode)
 
     def set_mode(self, mode):

@@ -147,7 +147,7 @@ for node in bj1 sh2; do
 done
 ok "every data node knows both feeds"
 until_ok 20 "the stranger" stranger_named
-cluster_ctl status >"$D/said"
+cluster_ctl status -o wide >"$D/said"
 if [[ $? -eq 10 ]] && grep -q 'MQ-FEED-UNASSIGNED' "$D/said"; then ok "a user without a shard is a problem in status"; else cat "$D/said"; bad "status"; fi
 cluster_user stranger mail-beijing
 until_ok 20 "the problem goes" assigned
@@ -251,7 +251,7 @@ while read -r user box uid _; do
     [[ $saved -ge $position ]] || bad "a lost message that is not listed lies before the stated position: $saved < $position"
 done <"$D/unlisted"
 ok "the site is gone: each line is true, and what is not listed lies in the window that is stated"
-silent() { { cluster_ctl --node sh1 status || true; } | grep 'FEED_SILENT.*mx-beijing'; }
+silent() { { cluster_ctl --node sh1 status -o wide || true; } | grep 'FEED_SILENT.*mx-beijing'; }
 until_ok 40 "the silent feed is named" silent
 ok "the feed that is silent is named in status"
 cluster_kill sh2

@@ -73,7 +73,7 @@ check a_user_of_beijing_is_at_home_there until_ 30 shard_is anna mail-beijing
 check a_user_of_shanghai_is_at_home_there until_ 30 shard_is chen mail-shanghai
 check a_user_stays ends 20 cluster_ctl user assign chen mail-beijing
 removed() { cluster_ctl user remove "$1" --confirm "$1" --reason test; }
-named_in_status() { grep -qE "$1" <<<"$(cluster_ctl status | tr -s ' \n' ' ')"; }
+named_in_status() { grep -qE "$1" <<<"$(cluster_ctl status -o wide | tr -s ' \n' ' ')"; }
 echo chne >>"$D/shanghai/users"
 check a_mistyped_name_is_a_problem until_ 30 named_in_status 'MQ-FEED-USER-UNKNOWN'
 check and_has_no_shard test -z "$(users chne)"
@@ -107,5 +107,5 @@ cluster_users_by_hand >/dev/null || exit 1
 sleep 1
 new_user beijing stranger
 check without_a_rule_nobody_comes until_ 30 grep -q 'event=feed.user_unassigned user=stranger' "$D/feed-beijing.log"
-status_names() { grep -q "$1" <<<"$(cluster_ctl status)"; }
+status_names() { grep -q "$1" <<<"$(cluster_ctl status -o wide)"; }
 check and_status_names_the_user until_ 30 status_names MQ-FEED-UNASSIGNED

@@ -169,9 +169,11 @@ none_closed_that_lives "the last round"
 rm "$D/cut"
 flush_some() { some_ids "$D/$1" deferred $((MESSAGES / 20 + 2)) | while read -r id; do postqueue -c "$D/$1/etc" -i "$id"; done; }
 for i in a b; do # some of those that waited long are delivered, others bounce
+    # After a reload, Postfix puts a message that is being delivered aside for a minute.
+    postfix_wait_idle "$D/$i" 60 || bad "mail of the rounds is still under way"
     postfix_route "$D/$i" far.test "smtp:[127.0.0.1]:$ok_port"
     flush_some $i
-    postfix_wait_idle "$D/$i" 60 || bad "mail is still under way"
+    postfix_wait_idle "$D/$i" 60 || bad "delivered mail is still under way"
     postfix_route "$D/$i" far.test "smtp:[127.0.0.1]:$no_port"
     flush_some $i
 done

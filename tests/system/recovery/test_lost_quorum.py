@@ -50,7 +50,7 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
         left.feed.crash()
         left.feed.start()
 
-        eventually(lambda: "clusterctl recover" in cluster.screen("status", EXIT_NO_QUORUM))
+        eventually(lambda: "clusterctl recover" in cluster.details(EXIT_NO_QUORUM))
         plan = survivor.ask("recover --plan")
         named = survivor.ctl(f"report lost-site {lost.name} --local -o csv", code=None).stdout
         screen = survivor.ctl(f"recover --apply {plan['hash']} --reason fire").stdout

@@ -49,7 +49,7 @@ def test_an_operator_s_old_key_is_refused_also_by_a_node_that_joins_later(cluste
     stolen = Stolen(lab, certificate)
     assert "cert renew" in cluster.screen("cert revoke operator admin --plan")
     watcher = cluster.background("status --watch --node bj1")
-    eventually(lambda: "nodes are up" in " ".join(watcher.log().split()))
+    eventually(lambda: "of 3 nodes" in " ".join(watcher.log().split()))
 
     renew(cluster, certificate)
     cluster.change(f"cert revoke operator admin --keep {certificate}", confirm="admin")

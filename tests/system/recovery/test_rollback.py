@@ -46,7 +46,7 @@ def test_a_follower_goes_back_and_the_printed_command_replaces_it(cluster, nodes
 
     finding = eventually(lambda: cluster.findings().get("WENT_BACK"))
     assert (finding["object"], finding["severity"]) == ("sh1", "orange")
-    assert "any 1" not in cluster.screen("status")
+    assert "any 1" not in cluster.details()
     local = cluster.ctl("dict get prefs key --user anna --node sh1 --local", code=None)
     assert "old" not in local.stdout.splitlines()
 

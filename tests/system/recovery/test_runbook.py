@@ -27,7 +27,7 @@ class Operator:
         assert self.commands == []
         self.commands = list(SECTIONS[title])
         if alarm:
-            eventually(lambda: alarm in self.cluster.screen("status"))
+            eventually(lambda: alarm in self.cluster.details())
         return self
 
     def runs(self, through=None):
@@ -136,7 +136,7 @@ def bring_the_mail_home(sites, operator, ledger):
     eventually(lambda: sites.cluster.home_of(ANNA), equals="shanghai")
     sites.beijing.dovecot.start()
     sites.beijing.feed.start()
-    eventually(lambda: "MQ-COPY-USER" in sites.cluster.screen("status"))
+    eventually(lambda: "MQ-COPY-USER" in sites.cluster.details())
     operator.runs()
     eventually(lambda: ledger.lost(sites.shanghai), equals=[])
 

@@ -186,7 +186,7 @@ def test_singapore_gives_the_new_home_what_only_it_has_got(sites, beijing, shang
     anna.moves([moved], "Work", at=shanghai)
     eventually(lambda: ledger.undeleted(singapore) + ledger.doubled(singapore), equals=[])
     beijing.come_back()
-    eventually(lambda: "clusterctl repair beijing" in cluster.screen("status"))
+    eventually(lambda: "clusterctl repair beijing" in cluster.details())
     cluster.change("repair beijing", confirm="beijing")
     assert_a_clean_end(sites, ANNA)
     assert ledger.lost(beijing) == ledger.reused_numbers() == []

@@ -32,7 +32,7 @@ said=$(greedy mx9) && echo "mx9: $said"
 first=$(greedy mx1 --most 1) && echo "mx1: $first"
 [[ $first == "taken=1 "* ]] || complain "mx1 did not get its first store"
 for _ in $(seq $((50 * MQ_PATIENCE))); do
-    cluster_ctl status >"$MQ_TMP/status" 2>&1
+    cluster_ctl status -o wide >"$MQ_TMP/status" 2>&1
     grep -q TABLE_FULL "$MQ_TMP/status" && break
     sleep 0.2
 done

@@ -1,6 +1,7 @@
 /* What burns with each site, from the view; and the table as CSV. */
 #include "ctl/model/rpo.h"
 
+#include "proto/states.h"
 #include "tests/lib/check.h"
 #include "tests/lib/mail_world.h"
 
@@ -63,6 +64,30 @@ static void an_old_count_is_never_zero(void)
     }
 }
 
+static void a_lost_host_has_no_zero_and_its_risk_needs_the_other_site(void)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        static const char *const risks[] = {"held 2.00s ago has a copy. Newer mail is not known",
+                                            "has a copy, except at most 9 messages. Newer mail"};
+        static const char *const counts[] = {"?", "at least 9", "at least 9"};
+        struct screen s;
+        mail_world_init(&w);
+        mail_world_wait(&w, i > 0 ? 9 : 0, 0, 1000);
+        w.feeds[1].service = SERVICE_UP;
+        w.feeds[1].silent = i == 2;
+        screen_init(&s, "test");
+        rpo_show_hosts(&view, &s);
+        CHECK_OK(buffer_append(&s.lines, "", 1));
+        CHECK(i < 2 ? strstr((const char *)s.lines.data, risks[i]) != NULL : s.lines.size == 1);
+        const char *cell = (const char *)s.cells.data;
+        for (unsigned column = 0; column < 4; column++) {
+            cell += strlen(cell) + 1;
+        }
+        CHECK_STR_EQ(cell, counts[i]);
+        screen_deinit(&s);
+    }
+}
+
 static void csv_quotes_what_needs_it(void)
 {
     struct screen s;
@@ -83,5 +108,6 @@ CHECK_MAIN
     RUN(shards_are_summed_and_the_worst_position_counts);
     RUN(without_every_leaders_word_nothing_is_said_as_if_it_were_known);
     RUN(an_old_count_is_never_zero);
+    RUN(a_lost_host_has_no_zero_and_its_risk_needs_the_other_site);
     RUN(csv_quotes_what_needs_it);
 }

@@ -156,6 +156,7 @@ static void a_large_deletion_is_a_blue_note_with_its_undelete(void)
     w.shards[SHARD_SH].deleted = (struct deleted_mail){
         .large_users = 1, .largest_user = "li", .largest_messages = 900, .largest_since_ms = 61500};
     CHECK_EQ(judge_all()->summary_severity, SEVERITY_BLUE);
+    CHECK(&w.verdict.findings.items[w.verdict.reminder - 1] == found(FINDING_DELETED));
     begins_with(found(FINDING_DELETED)->text,
                 "900 messages of li were deleted, and much mail of 2 more users");
     CHECK(strstr(found(FINDING_DELETED)->next, "undelete li --since 1970-01-01T00:01:01Z") != NULL);
@@ -285,7 +286,8 @@ static void the_summary_speaks_of_mail_and_then_of_the_worst_finding(void)
          "it is not known now how much mail is held, or exists at one site only. The cluster is "
          "well"},
         {0, true, true, false, false, SEVERITY_YELLOW, "FEED_SILENT: the feed of store beijing"},
-        {0, false, true, false, false, SEVERITY_YELLOW, "FEED_SILENT: "},
+        {0, false, true, false, false, SEVERITY_YELLOW,
+         "it is not known who is served. FEED_SILENT: "},
         {2, true, true, true, true, SEVERITY_ORANGE,
          "MAIL_ONCE: 2 messages (200B) exist at one site only, the oldest for 1.00s. CERT_EXPIRES"},
     };
@@ -298,6 +300,51 @@ static void the_summary_speaks_of_mail_and_then_of_the_worst_finding(void)
         CHECK_EQ(judge_all()->summary_severity, rows[i].severity);
         CHECK_EQ(w.verdict.mail_told, rows[i].told);
         begins_with(w.verdict.summary, rows[i].begins);
+    }
+}
+
+static void the_summary_calls_users_served_only_where_their_host_has_said_so(void)
+{
+    enum more { NONE, DOVECOT, ONE_USER, BURNT, NODES_DOWN, EXPIRES, UNCOUNTED, NEVER_LOOKED };
+    static const struct {
+        uint64_t feed_ms;
+        enum more more;
+        enum mail_service service;
+        const char *begins;
+    } rows[] = {
+        {2000, NONE, SERVICE_UP, "25 users are served, and all recorded mail exists at two sites"},
+        {2000, EXPIRES, SERVICE_UP, "25 users are served, and all recorded mail exists at two"},
+        {2000, NODES_DOWN, SERVICE_UP, "25 users are served, and all recorded mail"},
+        {9000, BURNT, SERVICE_UNKNOWN, "it is not known whether 12 of 25 users are served"},
+        {FEED_SILENT_MS + 1, NONE, SERVICE_UNKNOWN, "it is not known whether 12 of 25 users are"},
+        {2000, NEVER_LOOKED, SERVICE_UNKNOWN, "all recorded mail"},
+        {2000, DOVECOT, SERVICE_DOWN, "12 of 25 users have no mail. CERT_EXPIRES"},
+        {2000, ONE_USER, SERVICE_UP, "all recorded mail exists at two sites or more, as of"},
+        {2000, UNCOUNTED, SERVICE_UP, "it is not known who is served. CERT_EXPIRES"},
+    };
+    for (unsigned i = 0; i < ROWS(rows); i++) {
+        enum more more = rows[i].more;
+        begin();
+        mail_world_wait(&m, 0, 0, 0);
+        m.holdings[0][0].homes = 12;
+        m.holdings[1][1].homes = 13;
+        m.feeds[0].age_ms = rows[i].feed_ms;
+        m.shards[1].sites_known = more != UNCOUNTED;
+        mx1->sweep_end_ms = more == NEVER_LOOKED ? 0 : mx1->sweep_end_ms;
+        mx1->started_ms = MAIL_NOW_MS - 9000;
+        give_problems(more == DOVECOT ? PROBLEM_DOVECOT : PROBLEM_USER,
+                      more == DOVECOT || more == ONE_USER, "");
+        if (more == EXPIRES || more == DOVECOT || more == UNCOUNTED) {
+            w.nodes[SH2].certificate_left_ms = 1000;
+        }
+        judge();
+        if (more == BURNT || more == NODES_DOWN) {
+            findings_add(&w.verdict.findings, FINDING_SITE_DOWN, SEVERITY_ORANGE, "beijing")
+                ->since_ms = 9500;
+        }
+        verdict_judge_mail(&w.o, &m.view, &w.verdict);
+        begins_with(w.verdict.summary, rows[i].begins);
+        CHECK_EQ(m.feeds[0].service, rows[i].service);
     }
 }
 
@@ -325,5 +372,6 @@ CHECK_MAIN
     RUN(a_feed_is_named_when_it_is_silent_or_late_or_has_problems);
     RUN(sweeps_over_a_minute_apart_are_named_where_mail_is_copied);
     RUN(the_summary_speaks_of_mail_and_then_of_the_worst_finding);
+    RUN(the_summary_calls_users_served_only_where_their_host_has_said_so);
     RUN(foreign_names_reach_neither_the_pager_nor_a_command);
 }
