@@ -1,12 +1,12 @@
 # Mailquorum's images, of Debian 13. docker/build makes them:
 #
-#   node      the run-time libraries and the programs: mailquorumd (a witness too), clusterctl, mq-replay; nothing runs as root
-#   lab       node, and what only the lab of docker/compose.yml needs: the link proxy and the ledger
-#   host      what stands beside a mail store: Dovecot, Postfix, mailfeed
+#   node   mailquorumd (also for a witness), clusterctl, mq-replay and mailfeed. No root
+#   lab    for all other containers of docker/compose.yml: also mailguard, Dovecot, Postfix,
+#          HAProxy and the link proxy
 #
-# BASE is any Debian 13: docker/build gives that of docker/base-image.sh, whose apt asks the mirror of the machine it was made on.
-# With another BASE, APT_MIRROR names one (http://HOST/debian); empty: whom the base asks by itself.
-# PREBUILT names a directory of the context with programs compiled before, which then are taken as they are.
+# BASE         any Debian 13. docker/build gives that of docker/base-image.sh
+# APT_MIRROR   http://HOST/debian; default: the mirror of the base
+# PREBUILT     a directory of the context with programs that were compiled before
 ARG BASE=debian:13-slim
 
 FROM ${BASE} AS base
@@ -21,6 +21,17 @@ RUN apt-get update -qq && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* && \
     install -d -o 65532 -g 65532 -m 700 /var/lib/mailquorum /run/mailquorum
 
+FROM runtime AS servers
+RUN apt-get update -qq && \
+    apt-get install -y -qq --no-install-recommends dovecot-core dovecot-imapd dovecot-lmtpd \
+        haproxy mount openssl postfix && \
+    rm -rf /var/lib/apt/lists/* /var/cache/apt/* /etc/dovecot/conf.d && \
+    useradd --system --uid 5000 --user-group --shell /usr/sbin/nologin vmail && \
+    useradd --system --user-group --groups postdrop --shell /usr/sbin/nologin mailfeed && \
+    install -d -o mailfeed -g mailfeed -m 700 /var/lib/mailfeed && \
+    install -d -o vmail -g vmail -m 700 /var/vmail && \
+    postconf -F '*/*/chroot = n' && postfix check
+
 FROM base AS build
 ARG PREBUILT=
 WORKDIR /src
@@ -28,10 +39,11 @@ COPY tools/install-deps.sh tools/
 RUN [ -n "$PREBUILT" ] || tools/install-deps.sh build
 COPY . .
 RUN [ -n "$PREBUILT" ] || { cmake --preset release && \
-        cmake --build --preset release --target mailquorumd mailfeed clusterctl mq-replay linkproxy ledger; }
+        cmake --build --preset release --target mailquorumd mailfeed mailguard clusterctl mq-replay \
+            linkproxy; }
 RUN cd "${PREBUILT:-build/release}" && \
     install -D -t /out/bin bin/mailquorumd bin/mailfeed bin/clusterctl bin/mq-replay && \
-    install -D -t /out/lab linkproxy ledger && \
+    install -D -t /out/lab bin/mailguard linkproxy && \
     if command -v strip >/dev/null; then strip --strip-debug /out/*/*; fi
 ARG TAG=local
 LABEL mailquorum.tag=$TAG
@@ -48,22 +60,10 @@ HEALTHCHECK --interval=30s --timeout=10s --start-period=30s \
     CMD clusterctl --node unix:/run/mailquorum/sock status --local --exit-when-healthy -q --timeout 4s >/dev/null; case $? in 0|10) ;; *) exit 1 ;; esac
 CMD ["mailquorumd", "--config", "/etc/mailquorum/mailquorumd.conf"]
 
-FROM node AS lab
-COPY --from=build /out/lab/ /usr/local/bin/
+FROM servers AS lab
+COPY --from=build /out/bin/ /out/lab/ /usr/bin/
 COPY docker/lab/ /usr/local/bin/
-HEALTHCHECK NONE
-
-FROM runtime AS mail
-RUN apt-get update -qq && \
-    apt-get install -y -qq --no-install-recommends dovecot-core dovecot-imapd dovecot-lmtpd postfix && \
-    rm -rf /var/lib/apt/lists/* /var/cache/apt/* && \
-    useradd --system --uid 5000 --user-group --home-dir /srv/mail --shell /usr/sbin/nologin vmail && \
-    useradd --system --user-group --shell /usr/sbin/nologin mailfeed && \
-    install -d -o mailfeed -g mailfeed -m 700 /var/lib/mailfeed && \
-    install -d -o vmail -g vmail -m 700 /srv/mail
-
-FROM mail AS host
-COPY --from=build /out/bin/mailfeed /usr/bin/
-COPY docker/mail/ /usr/local/lib/mailquorum/
+COPY docker/etc/ /usr/local/etc/
 ARG TAG=local
 LABEL mailquorum.tag=$TAG
+USER 65532:65532

@@ -1,13 +1,19 @@
-# The lab: two data centres of two nodes each, a witness elsewhere, real mail in both data centres.
+# The lab: two data centres and a witness. Each data centre has two nodes and a mail host. Routing,
+# probes and the mode auto are on, and HAProxy is in front.
 #
-#   docker/build                                          the images, once
-#   docker-compose -f docker/compose.yml up -d            docker/ctl status
+#   docker/build                                  the images, once
+#   docker-compose -f docker/compose.yml up -d    returns when `docker/ctl status` says OK
 #
-# Three networks, one a site, none of which leads anywhere: a site reaches another only through the link proxy between them (10 ms each
-# way), which docker/link cuts, slows and makes one-way while everything runs. Inside its own site the name sh1 is the node; in the other
-# sites it is the proxy that leads there. Only the operator stands in all three.
-# A container that is down has no name in Docker's DNS, which then asks where nobody answers: dns_opt keeps that short.
-# Written for docker-compose 1.29 and docker compose 2 alike.
+# Ports at 127.0.0.1: 1143 is IMAP, and 2501 and 2502 are the MX of Beijing and of Shanghai. An
+# empty LAB_IMAP, LAB_MX_BEIJING or LAB_MX_SHANGHAI lets Docker choose the port. The users are
+# anna and boris @beijing.example, and chen and dong @shanghai.example. Their password is `secret`.
+#
+# Each site has a network that leads nowhere. It reaches another site only through a link proxy,
+# which docker/link cuts or slows. Inside its own site the name sh1 is the node; in the other sites
+# it is the proxy that leads there. Only the operator and HAProxy stand in several sites.
+#
+# A container that is down has no name in Docker's DNS, which then asks a server that it cannot
+# reach. dns_opt keeps that short. docker-compose 1.29 and docker compose 2 both read this file.
 
 x-node: &node
   image: mailquorum-node:${MAILQUORUM_TAG:-local}
@@ -31,14 +37,36 @@ x-link: &link
   restart: unless-stopped
   dns_opt: *dns
 
-x-mail: &mail
-  image: mailquorum-host:${MAILQUORUM_TAG:-local}
+x-mail-host: &mail-host
+  image: mailquorum-lab:${MAILQUORUM_TAG:-local}
+  user: "0:0"
+  # These two let it mount its own cgroup, for mailguard. It then gives up SYS_ADMIN.
+  cap_add: [SYS_ADMIN]
+  security_opt: ["apparmor=unconfined"]
+  # As systemd does. With the kernel's 10, a Postfix that logs to a file can deadlock.
+  sysctls: {net.unix.max_dgram_qlen: 512}
+  tmpfs: ["/run:mode=0755"]
   stop_grace_period: 10s
   restart: unless-stopped
   dns_opt: *dns
+  depends_on:
+    setup-shards: {condition: service_completed_successfully}
+
+x-operator: &operator
+  image: mailquorum-lab:${MAILQUORUM_TAG:-local}
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  tmpfs: [/tmp]
+  networks: [beijing, shanghai, witness]
+  volumes: ["conf-operator:/etc/mailquorum"]
+  stop_grace_period: 0s
+  dns_opt: *dns
+  depends_on:
+    bootstrap: {condition: service_completed_successfully}
 
 services:
-  # Bootstraps the cluster, once: certificates, bootstrap file and configurations, each machine's into its own volume.
+  # Makes the certificates and the configuration of each machine, once.
   bootstrap:
     image: mailquorum-lab:${MAILQUORUM_TAG:-local}
     command: [lab-bootstrap]
@@ -67,28 +95,12 @@ services:
     <<: *node
     networks: {beijing: {aliases: [bj2.node]}}
     volumes: ["conf-bj2:/etc/mailquorum:ro", "data-bj2:/var/lib/mailquorum"]
-  dovecot-beijing:
-    <<: *mail
-    command: [/usr/local/lib/mailquorum/run, dovecot, beijing]
+  mail-beijing:
+    <<: *mail-host
+    command: [lab-mail-host, beijing, shanghai]
+    hostname: mx.beijing.example
     networks: [beijing]
-    volumes: ["mail-beijing:/srv/mail", "dovecot-beijing:/run/dovecot"]
-  postfix-beijing:
-    <<: *mail
-    command: [/usr/local/lib/mailquorum/run, postfix, beijing]
-    networks: [beijing]
-    volumes: ["queue-beijing:/var/spool/postfix"]
-  feed-beijing:
-    <<: *mail
-    command: [/usr/local/lib/mailquorum/run, feed, beijing]
-    networks: [beijing]
-    volumes:
-      - conf-mail-beijing:/etc/mailquorum:ro
-      - feed-beijing:/var/lib/mailfeed
-      - mail-beijing:/srv/mail
-      - dovecot-beijing:/run/dovecot
-      - queue-beijing:/var/spool/postfix
-    depends_on:
-      bootstrap: {condition: service_completed_successfully}
+    volumes: ["conf-mail-beijing:/etc/mailquorum:ro", "disk-beijing:/var"]
 
   # ---- shanghai ----
   sh1:
@@ -99,28 +111,12 @@ services:
     <<: *node
     networks: {shanghai: {aliases: [sh2.node]}}
     volumes: ["conf-sh2:/etc/mailquorum:ro", "data-sh2:/var/lib/mailquorum"]
-  dovecot-shanghai:
-    <<: *mail
-    command: [/usr/local/lib/mailquorum/run, dovecot, shanghai]
+  mail-shanghai:
+    <<: *mail-host
+    command: [lab-mail-host, shanghai, beijing]
+    hostname: mx.shanghai.example
     networks: [shanghai]
-    volumes: ["mail-shanghai:/srv/mail", "dovecot-shanghai:/run/dovecot"]
-  postfix-shanghai:
-    <<: *mail
-    command: [/usr/local/lib/mailquorum/run, postfix, shanghai]
-    networks: [shanghai]
-    volumes: ["queue-shanghai:/var/spool/postfix"]
-  feed-shanghai:
-    <<: *mail
-    command: [/usr/local/lib/mailquorum/run, feed, shanghai]
-    networks: [shanghai]
-    volumes:
-      - conf-mail-shanghai:/etc/mailquorum:ro
-      - feed-shanghai:/var/lib/mailfeed
-      - mail-shanghai:/srv/mail
-      - dovecot-shanghai:/run/dovecot
-      - queue-shanghai:/var/spool/postfix
-    depends_on:
-      bootstrap: {condition: service_completed_successfully}
+    volumes: ["conf-mail-shanghai:/etc/mailquorum:ro", "disk-shanghai:/var"]
 
   # ---- the third place ----
   wit1:
@@ -131,37 +127,61 @@ services:
   # ---- the only ways between them ----
   link-beijing-shanghai:
     <<: *link
-    command: [lab-link, "bj1=7401", "bj2=7402", "sh1=7403", "sh2=7404"]
-    networks: {beijing: {aliases: [sh1, sh2]}, shanghai: {aliases: [bj1, bj2]}}
+    command: [lab-link, beijing, shanghai]
+    networks:
+      beijing: {aliases: [beijing-to-shanghai, sh1, sh2]}
+      shanghai: {aliases: [shanghai-to-beijing, bj1, bj2]}
+    sysctls: {net.ipv4.ip_unprivileged_port_start: 0}
   link-beijing-witness:
     <<: *link
-    command: [lab-link, "bj1=7401", "bj2=7402", "wit1=7405"]
-    networks: {beijing: {aliases: [wit1]}, witness: {aliases: [bj1, bj2]}}
+    command: [lab-link, beijing, witness]
+    networks:
+      beijing: {aliases: [beijing-to-witness, wit1]}
+      witness: {aliases: [witness-to-beijing, bj1, bj2]}
   link-shanghai-witness:
     <<: *link
-    command: [lab-link, "sh1=7403", "sh2=7404", "wit1=7405"]
-    networks: {shanghai: {aliases: [wit1]}, witness: {aliases: [sh1, sh2]}}
+    command: [lab-link, shanghai, witness]
+    networks:
+      shanghai: {aliases: [shanghai-to-witness, wit1]}
+      witness: {aliases: [witness-to-shanghai, sh1, sh2]}
 
-  # The administrator, who reaches every node by itself, as over a network of their own.
+  # ---- the administrator, who reaches each node directly ----
   operator:
+    <<: *operator
+    command: [sleep, infinity]
+    restart: unless-stopped
+  setup-shards:
+    <<: *operator
+    command: [lab-setup, shards]
+  setup-failover:
+    <<: *operator
+    command: [lab-setup, failover]
+    depends_on: [mail-beijing, mail-shanghai]
+
+  # ---- the one address for clients. It must not start in the mode observe ----
+  front:
     image: mailquorum-lab:${MAILQUORUM_TAG:-local}
-    command: [lab-operator]
+    command: [haproxy, -db, -f, /usr/local/etc/haproxy.cfg]
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    tmpfs: [/tmp]
-    networks: [beijing, shanghai, witness]
-    volumes: ["conf-operator:/etc/mailquorum:ro"]
-    stop_grace_period: 2s
+    networks: [outside, beijing, shanghai]
+    ports:
+      - 127.0.0.1:${LAB_IMAP-1143}:1143
+      - 127.0.0.1:${LAB_MX_BEIJING-2501}:2501
+      - 127.0.0.1:${LAB_MX_SHANGHAI-2502}:2502
+    # Docker would ask the name server of this machine for a mail host that is down.
+    dns: [127.0.0.1]
+    stop_grace_period: 0s
     restart: unless-stopped
-    dns_opt: *dns
     depends_on:
-      bootstrap: {condition: service_completed_successfully}
+      setup-failover: {condition: service_completed_successfully}
 
 networks:
   beijing: {internal: true}
   shanghai: {internal: true}
   witness: {internal: true}
+  outside: {}
 
 volumes:
   ca: {}
@@ -178,11 +198,5 @@ volumes:
   data-sh1: {}
   data-sh2: {}
   data-wit1: {}
-  mail-beijing: {}
-  mail-shanghai: {}
-  dovecot-beijing: {}
-  dovecot-shanghai: {}
-  feed-beijing: {}
-  feed-shanghai: {}
-  queue-beijing: {}
-  queue-shanghai: {}
+  disk-beijing: {}
+  disk-shanghai: {}
