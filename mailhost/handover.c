@@ -125,6 +125,7 @@ static void fail(struct handover_user *u)
     u->home->not_before_ms =
         now_ms(u) + backoff_ms(HANDOVER_AGAIN_MS, u->home->failures++, HANDOVER_AGAIN_MAX_MS);
     name_user(h, u->home, causes[u->facts.step]);
+    homes_ask(h->homes, u->home->name); /* the user may have been removed */
 }
 
 static void begin_step(struct handover_user *u, enum handover_step step)

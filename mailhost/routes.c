@@ -440,7 +440,7 @@ static void count_unrouted(void *arg, struct feed_user *u)
     }
     const struct home_user *known = homes_find(r->homes, u->name);
     if (known != NULL && (known->read_ms == 0 || known->home.closed)) {
-        search_home(r, u); /* the watch has no row of a home that copies its mail elsewhere */
+        search_home(r, u); /* the watch has no row of a first home that copies elsewhere */
     }
     if (map_takes_user(r->config, u->name) &&
         (known != NULL ? feed_config_route(r->config, known->home.store) != NULL

@@ -99,8 +99,8 @@ static struct takeover_box *find_box(struct takeover_user *u, ProtobufCBinaryDat
     return NULL;
 }
 
-/* Mail that the old home cannot read was never going to come. A mailbox that this store lacks has
- * been missing since it was made, and UIDVALIDITY is that time in Dovecot. */
+/* Mail that the old home cannot read was never going to come. If only a third store has a copy
+ * of a mailbox, no message waits. Dovecot's UIDVALIDITY is then the earliest possible time. */
 static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
                       const Mq__StoreCursor *here)
 {
@@ -109,8 +109,16 @@ static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
         home->messages <= home->damaged + (here != NULL ? here->messages : 0)) {
         return false;
     }
-    uint64_t since_ms = here != NULL ? here->missing_ms : m->uidvalidity * UINT64_C(1000);
+    uint64_t since_ms = here != NULL            ? here->missing_ms
+                        : home->waiting_ms != 0 ? home->waiting_ms
+                                                : m->uidvalidity * UINT64_C(1000);
     return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
+}
+
+static bool has_reported(const Mq__Mailbox *m, const Mq__Home *home)
+{
+    const Mq__StoreCursor *c = home != NULL ? user_record_store(m, home->store) : NULL;
+    return c != NULL && c->reported_ms >= home->since_ms;
 }
 
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
@@ -124,6 +132,9 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         u->facts.behind |= is_behind(u, m, here);
         u->facts.reported += here != NULL;
         u->facts.found += here != NULL && b != NULL;
+        if (b != NULL) {
+            b->home_reported = has_reported(m, result->home);
+        }
         for (size_t k = 0; b != NULL && k < m->n_stores; k++) {
             const Mq__StoreCursor *c = m->stores[k];
             if (c != here) {
@@ -152,7 +163,8 @@ static void on_raised(struct dsync *d)
 static enum status raise_next(struct takeover_user *u)
 {
     const struct takeover_box *b = &u->boxes[u->facts.raised];
-    uint64_t room = u->takeover->homes->recovered ? TAKEOVER_ROOM_RECOVERED : TAKEOVER_ROOM;
+    uint64_t room =
+        takeover_plan_room(u->takeover->homes->recovered, b->home_reported, u->generation);
     return dsync_start_raise(
         &u->lane->dsync, u->user->name, b->name,
         (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, room, UINT32_MAX),
@@ -198,10 +210,12 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
              cause == CAUSE_NO_COPY  ? "this store has none of the user's mailboxes"
              : cause == CAUSE_BEHIND ? "the copy was further behind than failover.max_lag"
                                      : why[u->facts.step]);
+    homes_ask(t->homes, u->user->name); /* the user may have been removed */
     u->user->not_before_ms =
         uv_now(t->loop) + backoff_ms(TAKEOVER_MS, u->user->failures++, TAKEOVER_MS_MAX);
     if ((cause != CAUSE_NONE || u->user->failures >= TAKEOVER_PROBLEM_FAILURES) &&
-        (t->named == NULL || t->named == u->user)) {
+        (t->named == NULL || t->named == u->user ||
+         (cause != CAUSE_NONE && t->cause == CAUSE_NONE))) {
         t->named = u->user;
         t->cause = cause;
     }

@@ -32,6 +32,14 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
     }
 }
 
+/* Four rooms cover a few repeated tries of the old home. That home may have taken this larger room,
+ * too, so the generation keeps the two apart. */
+uint64_t takeover_plan_room(bool recovered, bool home_reported, uint64_t generation)
+{
+    return (recovered ? TAKEOVER_ROOM_RECOVERED : TAKEOVER_ROOM) +
+           (home_reported ? 0 : (4 + generation % 16) * TAKEOVER_ROOM);
+}
+
 uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t room, uint64_t max)
 {
     if (own >= max || (own > others && own - others >= TAKEOVER_ROOM_MAX)) {

@@ -26,7 +26,8 @@ struct db;
 enum status query_run(struct db *s, struct bytes query, struct buffer *out);
 /* The same, for threads on which other reads wait. A digest that would read every pair is refused
  * at once with TOO_BIG; scrub.h does that work. reader: NULL, or the store whose host asks: it
- * sees only mailboxes that this store has reported, and those of users who are copied there. */
+ * sees only mailboxes that this store has reported, and those of users who are copied there or
+ * move there. */
 enum status query_run_short(struct db *s, struct bytes query, const char *reader,
                             struct buffer *out);
 /* The last committed index, for readers that wait. Any thread. */

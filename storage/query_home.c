@@ -51,12 +51,14 @@ static uint32_t find_store(struct query *q, const char *text, bool copies)
     return some ? number : 0;
 }
 
+/* A former home must learn of the move, also if the new home does not copy to it. The row does not
+ * name former homes, so each feed gets each user who may have moved. */
 static bool is_wanted(struct query *q, const struct home *h, const struct listing *l)
 {
     const Mq__QueryHomes *c = l->asked;
     return h->changed_ms >= c->changed_ms &&
            (c->store[0] == '\0' || h->store == l->store || h->next == l->store ||
-            (c->copies && query_copies_to(q, h->store, c->store)));
+            (c->copies && (h->generation > 1 || query_copies_to(q, h->store, c->store))));
 }
 
 static bool add_home(struct query *q, struct bytes user, const struct owner_row *owner, void *arg)

@@ -41,6 +41,7 @@ static Mq__StoreCursor *make_cursor(struct query *q, const struct mailbox_row *m
     c->diverged = row->diverged;
     c->deleted = row->deleted;
     c->missing_ms = row->missing_ms;
+    c->waiting_ms = row->waiting.oldest.recorded_ms;
     c->unread_uid = row->unread > 0 ? row->unread_uid : 0;
     c->damaged = row->damaged;
     c->scrubbed_ms = row->scrubbed_ms;
@@ -98,10 +99,13 @@ bool query_copies_to(struct query *q, uint32_t home, const char *store)
     return query_get(q, TABLE_STORE, &k, &copies) && store_copies_have(copies, apply_text(store));
 }
 
+/* The next home must see what it lacks. Otherwise it would open the user without any mail. */
 void query_know_user(struct query *q, const struct owner_row *owner)
 {
-    q->reader_copies = (q->reader_store != 0 && q->reader_store == owner->home.store) ||
-                       (q->reader != NULL && query_copies_to(q, owner->home.store, q->reader));
+    const struct home *h = &owner->home;
+    q->reader_copies =
+        (q->reader_store != 0 && (q->reader_store == h->store || q->reader_store == h->next)) ||
+        (q->reader != NULL && query_copies_to(q, h->store, q->reader));
 }
 
 static bool has_mailbox(const struct mailbox_row *m, uint32_t store)

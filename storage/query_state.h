@@ -16,7 +16,7 @@ struct query {
     bool is_short;      /* nothing that reads every pair */
     const char *reader; /* the store whose host asks; NULL: no host, who sees everything */
     uint32_t reader_store;
-    bool reader_copies; /* the user at hand is at home or copied there */
+    bool reader_copies; /* the user at hand is at home there, is copied there, or moves there */
     struct db_position position;
     struct system_row system;
     size_t bytes;       /* about, of the rows so far */

@@ -282,6 +282,7 @@ static void give_up_own_home(void *arg, struct home_user *u)
         u->home = (struct known_home){0};
         u->line = add_user(h, u);
         set_member(&h->leaving, &h->leaving_n, &u->leave, false);
+        set_member(&h->evicted, &h->evicted_n, &u->evict, false);
     }
     u->read_ms = 0;
 }
@@ -373,6 +374,8 @@ static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *r
     snprintf(u->leaves_to, sizeof(u->leaves_to), "%s", row->next);
     u->vouched = row->vouched;
     u->automatic = row->stage == MOVE_AUTOMATIC;
+    set_member(&h->evicted, &h->evicted_n, &u->evict,
+               u->automatic && p->home.closed && !p->moves_here);
 }
 
 static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, uint64_t read_ms)
@@ -400,6 +403,21 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     }
 }
 
+static bool has_order(const struct home_user *u)
+{
+    return list_linked(&u->move) || list_linked(&u->leave) || list_linked(&u->evict);
+}
+
+/* The user was removed or renamed, and stays closed under this name. A late visit may have given
+ * the name a shard again, but no home. If the answer was wrong, the watch repeats the order. */
+static void end_order(struct homes *h, struct home_user *u)
+{
+    homes_moved(h, u);
+    set_member(&h->leaving, &h->leaving_n, &u->leave, false);
+    set_member(&h->evicted, &h->evicted_n, &u->evict, false);
+    memset(h->watch.since_ms, 0, sizeof(h->watch.since_ms));
+}
+
 static void on_answer(struct call *c)
 {
     struct homes *h = c->arg;
@@ -412,6 +430,8 @@ static void on_answer(struct call *c)
     }
     if (u != NULL && c->rows != NULL && c->rows->home != NULL) {
         take_row(h, u, c->rows->home, c->rows->applied_ms);
+    } else if (u != NULL && has_order(u)) {
+        end_order(h, u);
     }
 }
 
@@ -508,6 +528,17 @@ static bool is_watched(const struct homes *h, shard_id shard)
                      (h->config->routes_n > 0 && h->watch.found[shard] != SHARD_OF_OTHERS);
 }
 
+/* The watch has no row of a removed user. So this asks for the evicted users, one in each round.
+ * Takeover and handover ask for theirs after a failure. */
+static void ask_for_evicted(struct homes *h)
+{
+    struct list *first = list_pop(&h->evicted);
+    if (first != NULL) {
+        list_push_back(&h->evicted, first);
+        homes_ask(h, container_of(first, struct home_user, evict)->name);
+    }
+}
+
 static void watch_next(struct homes *h)
 {
     Mq__Query q = MQ__QUERY__INIT;
@@ -522,6 +553,7 @@ static void watch_next(struct homes *h)
         h->watch.fails = h->watch.failed;
         h->watch.failed = false;
         h->watch.shard = SHARD_DIRECTORY;
+        ask_for_evicted(h);
         h->watch.next_ms =
             uv_now(h->loop) +
             (uv_now(h->loop) < h->watch.hurry_until_ms ? HOMES_HURRY_MS : HOMES_WATCH_MS);
@@ -554,6 +586,13 @@ static void say_problems(struct homes *h)
             h->problems, PROBLEM_HOME, "", now_ms,
             &(struct problem_facts){.names = {u->name, home}, .numbers = {h->disputed_n}});
     }
+    if (h->evicted_n == 0 || h->place.stage >= PAIR_REFUSED) { /* the nodes report these stages */
+        problem_clear(h->problems, PROBLEM_CLOSED, "");
+    } else {
+        problem_raise(
+            h->problems, PROBLEM_CLOSED, "", now_ms,
+            &(struct problem_facts){.names = {c->store, c->store}, .numbers = {h->evicted_n}});
+    }
     if (h->file.failed == OK &&
         (h->file.directory >= 0 || c->copies[COPY_PARTNER].store[0] == '\0')) {
         problem_clear(h->problems, PROBLEM_STATE, "");
@@ -583,6 +622,7 @@ enum status homes_open(struct homes *h, struct error *e)
     list_init(&h->disputed);
     list_init(&h->moving);
     list_init(&h->leaving);
+    list_init(&h->evicted);
     h->watch.heard_ms = uv_now(h->loop);
     h->file.directory = c->state_directory[0] != '\0' ? c->state : -1;
     h->file.add_all = add_all;

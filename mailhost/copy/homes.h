@@ -52,6 +52,7 @@ struct home_user {
     /* While this store shall become the home (takeover.h), or give the user up (handover.h). */
     struct list move;  /* homes->moving */
     struct list leave; /* homes->leaving */
+    struct list evict; /* homes->evicted: an automatic failover takes the user from this store */
     char leaves_to[NAME_MAX_BYTES + 1];
     bool vouched;             /* Home.vouched */
     bool automatic;           /* the order is MOVE_AUTOMATIC */
@@ -96,8 +97,8 @@ struct homes {
     struct revoked revoked;
     struct state_file file;
     struct home_user *buckets[HOMES_BUCKETS];
-    struct list disputed, moving, leaving;
-    uint64_t disputed_n, moving_n, leaving_n;
+    struct list disputed, moving, leaving, evicted;
+    uint64_t disputed_n, moving_n, leaving_n, evicted_n;
     struct home_question questions[HOMES_QUESTIONS_MAX];
     struct {
         struct call call;

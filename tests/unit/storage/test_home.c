@@ -725,6 +725,21 @@ static void the_store_to_which_a_home_copies_its_users_may_read_them(void)
     rig_close(&r);
 }
 
+static void the_next_home_may_read_a_user_of_whom_it_has_no_copy(void)
+{
+    struct rig r;
+    open_home(&r);
+    CHECK_OK(report_said(&r, "home", "A1"));
+    speak(&r, "copy");
+    CHECK_EQ(seen_by(&r, "copy"), 0);
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_EQ(seen_by(&r, "copy"), 1);
+    CHECK_EQ(seen_by(&r, "other"), 0);
+    CHECK_OK(set_home(&r, "home", 1, ""));
+    CHECK_EQ(seen_by(&r, "copy"), 0);
+    rig_close(&r);
+}
+
 static void a_feed_watches_the_homes_of_its_store_and_of_its_partner(void)
 {
     struct rig r;
@@ -743,6 +758,16 @@ static void a_feed_watches_the_homes_of_its_store_and_of_its_partner(void)
     c_user_rename.to = (char *)(uintptr_t) "eve";
     CHECK_OK(rig_run(&r, &c));
     CHECK_STR_EQ(watched(&r, "copy", true, since_ms), "eve ");
+    rig_close(&r);
+}
+
+static void a_former_home_learns_of_the_move_without_being_a_copy(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_STR_EQ(watched(&r, "home", true, 0), "ada ");
     rig_close(&r);
 }
 
@@ -1042,7 +1067,9 @@ CHECK_MAIN
     RUN(what_a_new_home_lacks_in_its_first_report_is_absent_and_not_deleted);
     RUN(a_home_that_comes_back_deletes_nothing_that_it_lost_as_a_copy);
     RUN(a_forgotten_home_comes_back_only_by_an_order_and_with_a_higher_generation);
+    RUN(the_next_home_may_read_a_user_of_whom_it_has_no_copy);
     RUN(a_feed_watches_the_homes_of_its_store_and_of_its_partner);
+    RUN(a_former_home_learns_of_the_move_without_being_a_copy);
     RUN(a_third_store_cannot_report_a_user_who_is_copied);
     RUN(a_plan_is_taken_back_and_a_late_confirmation_is_refused);
     RUN(a_switchover_needs_the_release_of_the_home);
