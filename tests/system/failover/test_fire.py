@@ -2,12 +2,15 @@
 import re
 import threading
 import time
+from collections import Counter
+from datetime import datetime
 
 import pytest
 
 from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.front_end import FrontEnd
-from lib.routing import answer_of_lmtp
+from lib.mbsync import Mbsync
+from lib.routing import answer_of_lmtp, with_many_logins
 from lib.wait import eventually
 
 BO = "bo@shanghai.test"
@@ -31,15 +34,34 @@ def seconds_to_login(clients, door, since):
     return sorted(waits)
 
 
-@pytest.mark.seconds(150, full=1800)
-def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, full):
+def reported_up_to(cluster):
+    """The loss report says that it knows nothing of Beijing's mail after this Unix time."""
+    windows = cluster.ask("report lost-site beijing")["windows"]
+    return min(datetime.fromisoformat(window["reported_up_to"]).timestamp()
+               for window in windows if window["at_lost_site"])
+
+
+def shows(cluster, lines_max, first, *others):
+    """Checks the screen that the person on call reads."""
+    screen = cluster.ctl("status", code=None).stdout
+    text = " ".join(screen.split())
+    assert re.match(first, text) and all(re.search(other, text) for other in others), screen
+    assert len(screen.splitlines()) <= lines_max, screen
+    print(screen)
+    return True
+
+
+@pytest.mark.seconds(150, full=3000)
+def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, full, monkeypatch):
+    if full:  # after the takeover the feed needs minutes to report all users
+        monkeypatch.setenv("MQ_PATIENCE", "10")
     users = [f"u{n}@beijing.test" for n in range(2000 if full else 2)]
     at_work = [ledger.client(user) for user in users[::10]]
     for user in users:
         for folder in ("", *FOLDERS[:4 if full else 1]):
             ledger.client(user).gets_files(at=beijing, directory=folder)
     sites.start(*users, BO, format="maildir", postfix=True, delay_ms=15, mode="auto",
-                nodes=FIVE_NODES if full else THREE_NODES)
+                dovecot=with_many_logins, nodes=FIVE_NODES if full else THREE_NODES)
     for site in sites:
         cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}")
     door = FrontEnd(sites)
@@ -49,11 +71,16 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
         client.reads(at=door)
     sites.wait_until_read_back(at_work[-1].user)
     eventually(lambda: sites.stage() == "armed" and cluster.severity() in ("ok", "blue"))
+    eventually(lambda: shows(cluster, 6, rf"(OK|BLUE) {len(users) + 1} users are served, and",
+                             rf"beijing \S+ up {len(users)} ", "Failover: auto"))
 
     beijing.feed.freeze()
     anna = at_work[0]
+    frozen_at = time.time()
     stranded = anna.appends(at=door, count=2)
     anna.reads(at=door)
+    mbsync = Mbsync(cluster.lab, anna.user, at=door)
+    assert mbsync.pulls() == Counter(anna.accepted)
     beijing.burn()
     fire = time.monotonic()
     assert answer_of_lmtp(anna.user, shanghai) == 451
@@ -63,9 +90,14 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
     all_open = time.monotonic() - fire
     print(f"First login after {waits[0]:.1f} s, last after {waits[-1]:.1f} s. "
           f"All users are open after {all_open:.1f} s.")
-    print(cluster.ctl("status", code=None).stdout, cluster.ctl("explain", code=None).stdout)
+    eventually(lambda: shows(cluster, 12, f"ORANGE FAILED_OVER: .* all {len(users) + 1} users",
+                             "Mail that beijing held .* ago has a copy", "next: bring",
+                             r"beijing \S+ \? 0 \? "))
+    print(cluster.ctl("explain", code=None).stdout)
     eventually(lambda: ledger.lost(door), equals=[(anna.user, id) for id in sorted(stranded)])
+    assert eventually(lambda: reported_up_to(cluster)) <= frozen_at  # it admits the stranded mail
     anna.appends(at=door)
+    assert mbsync.pulls() == Counter(anna.accepted)
     advice = eventually(lambda: cluster.findings()["FAILED_OVER"])["hint"]
     assert not shanghai.guard.has_killed()
 
@@ -76,10 +108,15 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
     eventually(lambda: ledger.lost(door), equals=[], seconds=200)
     assert "failback beijing" in eventually(lambda: cluster.findings()["FAILED_OVER"])["hint"]
     assert "interval_min" in eventually(lambda: cluster.findings()["UNARMED"])["text"]
-    cluster.change(re.search(r"clusterctl (failback \S+)", advice)[1], confirm="beijing")
-    assert [cluster.home_of(user) for user in (anna.user, BO)] == ["beijing", "shanghai"]
+    failback = re.search(r"clusterctl (failback \S+)", advice)[1]
+    cluster.change(f"{failback} --no-wait", confirm="beijing")
+    eventually(lambda: {(row["home"], row["next"]) for row in cluster.ask("home list")["homes"]
+                        if row["user"] != BO}, equals={("beijing", "")}, seconds=240)
+    assert cluster.home_of(BO) == "shanghai"
     eventually(lambda: ledger.lost(door), equals=[])
     assert ledger.doubled(door) == ledger.reused_numbers() == []
     assert {id for _, id in ledger.renumbered()} == set(stranded)
+    downloads = mbsync.pulls()
+    assert [id for id in anna.accepted if downloads[id] != 1 + (id in stranded)] == []
     print(cluster.ctl("events", code=None).stdout)
     assert not full or (waits[0] <= 30 and waits[-1] <= 45 and all_open <= 90)

@@ -1,11 +1,13 @@
 """Links are cut and programs fail, while both Dovecots live. No user writes at two sites."""
-import re
+import contextlib
+import itertools
 import threading
 import time
 
 import pytest
 
 from lib.cluster import THREE_NODES
+from lib.machines import COPY_PORT, NODE_PORT
 from lib.wait import eventually
 
 USERS = ("anna@beijing.test", "bo@shanghai.test")
@@ -35,12 +37,34 @@ class Writer(threading.Thread):
                 pass
 
 
-def late_writes(writers):
-    """Returns the writes that an old home has acknowledged after one of a later home."""
-    return [(writer.client.user, writer.door.name, answered)
-            for writer in writers for _, answered, home in writer.writes
-            if any(other.client is writer.client and later > home and first < answered
-                   for other in writers for _, first, later in other.writes)]
+class Writers(contextlib.AbstractContextManager):
+    """Each user writes at each door."""
+
+    def __init__(self, ledger, doors):
+        self.all = [Writer(ledger.client(user), door) for user in USERS for door in doors]
+
+    def __exit__(self, *_):
+        for writer in self.all:
+            writer.ends.set()
+            writer.join()
+
+    def late_writes(self):
+        """Returns the writes that an old home has acknowledged after one of a later home."""
+        return [(writer.client.user, writer.door.name, answered)
+                for writer in self.all for _, answered, home in writer.writes
+                if any(other.client is writer.client and later > home and first < answered
+                       for other in self.all for _, first, later in other.writes)]
+
+    def homes(self):
+        """Returns the number of each user's latest home, when all have written once more."""
+        since = time.monotonic()
+        eventually(lambda: {each.client.user for each in self.all
+                            if each.writes and each.writes[-1][0] > since}, equals=set(USERS))
+        return {user: self.home_of(user) for user in USERS}
+
+    def home_of(self, user):
+        return max(home for each in self.all if each.client.user == user
+                   for _, _, home in each.writes)
 
 
 def isolate(site, link, random):
@@ -76,12 +100,13 @@ def test_the_old_home_takes_no_write_after_the_new_one(sites, cluster, link, led
     for user in USERS:
         ledger.client(user).appends(at=sites.home_of(user))
         sites.wait_until_read_back(user)
-    writers = [Writer(ledger.client(user), site) for user in USERS for site in sites]
-    try:
+    moves = 0
+    with Writers(ledger, list(sites)) as writers:
         for _ in range(30 if full else 1):
             site, other = random.sample(list(sites), 2)
             fault = random.choice(list(FAULTS)[:None if full else -1])
             user, = (user for user in USERS if sites.home_of(user) is site)
+            before = writers.homes()
             eventually(sites.stage, equals="armed")
             print(f"{site.name} is {fault}.")
             FAULTS[fault](site, link, random)
@@ -90,10 +115,7 @@ def test_the_old_home_takes_no_write_after_the_new_one(sites, cluster, link, led
             if FAULTS[fault] is cut_some:
                 time.sleep(40)
             else:
-                before = max([0] + [home for each in writers if each.client.user == user
-                                    for _, _, home in each.writes])
-                eventually(lambda: any(each.client.user == user and each.writes
-                                       and each.writes[-1][2] > before for each in writers))
+                eventually(lambda: writers.home_of(user) > before[user])
                 assert site.guard.cgroup.processes() == []
             link.cut()
             link.heal()
@@ -101,15 +123,57 @@ def test_the_old_home_takes_no_write_after_the_new_one(sites, cluster, link, led
             for node in cluster.nodes.values():
                 node.is_running() or node.start()
             eventually(sites.stage, equals="armed")
-            assert late_writes(writers) == []
+            moves += writers.homes() != before
+            assert writers.late_writes() == []
             eventually(lambda: ledger.lost(other), equals=[], seconds=300)
             for each in sites if full else ():
                 cluster.change(f"failback {each.name}", confirm=each.name)
-    finally:
-        for writer in writers:
-            writer.ends.set()
-            writer.join()
-    moves = sum(len(re.findall("stage=moved lost=1", site.feed.log())) for site in sites)
     print(f"{moves} moves")
-    assert late_writes(writers) == ledger.reused_numbers() == []
+    assert writers.late_writes() == ledger.reused_numbers() == []
     assert moves >= (10 if full else 1)
+
+
+@pytest.mark.container
+@pytest.mark.seconds(600, full=4000)
+def test_the_same_holds_under_systemd(machines, ledger, full):
+    """The guard fails at a random moment. Only its unit brings it back in time."""
+    random = machines.lab.random
+    machines.start(*USERS)
+    machines.change("config set failover.interval_min 0s", confirm="failover.interval_min")
+    routes = list(itertools.product(itertools.permutations(machines.all, 2),
+                                    (NODE_PORT, COPY_PORT)))
+    faults = ["isolated", "with a frozen feed", "behind random cuts"] * (10 if full else 1)
+    moves = 0
+    with Writers(ledger, machines.hosts) as writers:
+        for fault in faults:
+            site, other = random.sample(machines.hosts, 2)
+            user, = (user for user in USERS if site.name in user)
+            before = writers.homes()
+            eventually(lambda: machines.severity() in ("ok", "blue"))
+            machines.wait_until_armed()
+            print(f"{site.name} is {fault}.")
+            for ends, port in routes:
+                if {"isolated": site in ends,
+                        "behind random cuts": random.random() < 0.4}.get(fault):
+                    ends[0].cut(ends[1], port, silently=random.random() < 0.5)
+            site.signal("mailfeed", "STOP" if fault == "with a frozen feed"
+                        else random.choice(("KILL", "CONT")))
+            time.sleep(random.uniform(0, 11))
+            site.signal("mailguard", random.choice(("KILL", "STOP")))
+            if fault == "behind random cuts":
+                time.sleep(30)
+            else:
+                eventually(lambda: writers.home_of(user) > before[user])
+                assert not ledger.client(user).logs_in(site)
+            for machine in machines.all:
+                machine.heal()
+            eventually(lambda: site.signal("mailfeed", "CONT") is None)
+            machines.wait_until_armed()
+            moves += writers.homes() != before
+            assert writers.late_writes() == []
+            eventually(lambda: ledger.lost(other), equals=[], seconds=300)
+            for each in machines.hosts:
+                machines.change(f"failback {each.name}", confirm=each.name)
+    print(f"{moves} moves in {len(faults)} rounds")
+    assert writers.late_writes() == ledger.reused_numbers() == []
+    assert moves >= len(faults) * 2 // 3
