@@ -429,6 +429,7 @@ static void search_home(struct routes *r, struct feed_user *u)
 struct count {
     struct routes *routes;
     const char *name; /* of a user who has waited too long */
+    uint64_t closed;  /* users whom the record has lost during a move; the others can still move */
 };
 
 static void count_unrouted(void *arg, struct feed_user *u)
@@ -442,7 +443,8 @@ static void count_unrouted(void *arg, struct feed_user *u)
     if (known != NULL && (known->read_ms == 0 || known->home.closed)) {
         search_home(r, u); /* the watch has no row of a first home that copies elsewhere */
     }
-    if (map_takes_user(r->config, u->name) &&
+    bool closed = known != NULL && known->home.closed && known->homeless && is_routing(r);
+    if (!closed && map_takes_user(r->config, u->name) &&
         (known != NULL ? feed_config_route(r->config, known->home.store) != NULL
                        : !has_mail(u) && r->mode != MODE_MANUAL)) {
         u->unrouted_ms = 0;
@@ -450,7 +452,8 @@ static void count_unrouted(void *arg, struct feed_user *u)
     }
     u->unrouted_ms = u->unrouted_ms != 0 ? u->unrouted_ms : uv_now(r->loop);
     n->name = uv_now(r->loop) >= u->unrouted_ms + ROUTES_NEW_MS ? u->name : n->name;
-    r->unrouted++;
+    n->closed += closed;
+    r->unrouted += !closed;
     if (known == NULL) {
         search_home(r, u);
     }
@@ -458,7 +461,7 @@ static void count_unrouted(void *arg, struct feed_user *u)
 
 static void say_unrouted(struct routes *r)
 {
-    struct count n = {r, NULL};
+    struct count n = {.routes = r};
     if (*r->sweep == 0 || uv_now(r->loop) < r->count_ms) {
         return;
     }
@@ -468,8 +471,9 @@ static void say_unrouted(struct routes *r)
     if (n.name == NULL) {
         problem_clear(r->problems, PROBLEM_UNROUTED, "");
     } else {
-        raise_problem(r, PROBLEM_UNROUTED,
-                      (struct problem_facts){.names = {n.name}, .numbers = {r->unrouted}});
+        raise_problem(
+            r, PROBLEM_UNROUTED,
+            (struct problem_facts){.names = {n.name}, .numbers = {r->unrouted + n.closed}});
     }
 }
 

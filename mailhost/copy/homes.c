@@ -387,6 +387,7 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     struct homes_plan p = homes_plan(&before, row, h->config->store);
     bool changes = strcmp(p.home.store, before.store) != 0 || p.home.closed != before.closed;
     u->read_ms = read_ms;
+    u->homeless = false;
     u->home = p.home;
     if (changes || p.home.generation != before.generation ||
         p.home.changed_ms != before.changed_ms) {
@@ -415,7 +416,7 @@ static void end_order(struct homes *h, struct home_user *u)
     homes_moved(h, u);
     set_member(&h->leaving, &h->leaving_n, &u->leave, false);
     set_member(&h->evicted, &h->evicted_n, &u->evict, false);
-    memset(h->watch.since_ms, 0, sizeof(h->watch.since_ms));
+    h->watch.repeats = true;
 }
 
 static void on_answer(struct call *c)
@@ -425,12 +426,14 @@ static void on_answer(struct call *c)
     bool answered =
         c->status == OK || c->status == STATUS_NOT_FOUND || c->status == STATUS_NO_SHARD;
     struct home_user *u = answered ? find_or_add(h, q->user) : NULL;
-    if (u != NULL) {
-        u->asked_ms = q->began_ms;
+    if (u == NULL) {
+        return;
     }
-    if (u != NULL && c->rows != NULL && c->rows->home != NULL) {
+    u->asked_ms = q->began_ms;
+    u->homeless = c->rows == NULL || c->rows->home == NULL;
+    if (!u->homeless) {
         take_row(h, u, c->rows->home, c->rows->applied_ms);
-    } else if (u != NULL && has_order(u)) {
+    } else if (has_order(u)) {
         end_order(h, u);
     }
 }
@@ -553,6 +556,10 @@ static void watch_next(struct homes *h)
         h->watch.fails = h->watch.failed;
         h->watch.failed = false;
         h->watch.shard = SHARD_DIRECTORY;
+        if (h->watch.repeats) {
+            memset(h->watch.since_ms, 0, sizeof(h->watch.since_ms));
+            h->watch.repeats = false;
+        }
         ask_for_evicted(h);
         h->watch.next_ms =
             uv_now(h->loop) +

@@ -48,6 +48,7 @@ struct home_user {
     uint64_t asked_ms;   /* when the last question that was answered began */
     uint64_t run_ms;     /* when the last run of its home was admitted here */
     struct list dispute; /* homes->disputed */
+    bool homeless;       /* by the last answer of the record */
     bool gave_up; /* it is closed for a move away from here, which the record has forgotten */
     /* While this store shall become the home (takeover.h), or give the user up (handover.h). */
     struct list move;  /* homes->moving */
@@ -111,6 +112,7 @@ struct homes {
         uint64_t next_ms, heard_ms, hurry_until_ms;
         /* When this round has begun, and the last one in which each shard has answered. */
         uint64_t began_ms, whole_ms;
+        bool repeats;       /* the next round reads all homes */
         bool fails, failed; /* a shard did not answer: in the last round or this one; in this one */
     } watch;
 };

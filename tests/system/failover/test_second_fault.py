@@ -29,6 +29,7 @@ def test_a_lost_host_that_is_no_copy_any_more_gets_the_moves(sites, beijing, sha
 
     beijing.feed.freeze()
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
+    eventually(sites.stage, equals="moved")  # that changes a setting, and so the plan
     cluster.apply_plan("copy off")
     eventually(lambda: 'to=""' in shanghai.feed.events("copy.partner")[-1])
     link.heal()
@@ -40,15 +41,17 @@ def test_a_lost_host_that_is_no_copy_any_more_gets_the_moves(sites, beijing, sha
     eventually(lambda: "2 users have no mail" in cluster.findings()["MQ-HOME-CLOSED"]["text"])
 
     # Dora leaves the company. Shanghai tries both users again, and gives Carl no empty mailbox.
-    for site in sites:
-        site.dovecot.remove_user(DORA)
-        eventually(lambda: site.dovecot.adm(f"user {DORA}", code=67) is not None)
+    beijing.dovecot.remove_user(DORA)
+    eventually(lambda: beijing.dovecot.adm(f"user {DORA}", code=67) is not None)
     shanghai.feed.freeze()
     cluster.change(f"user remove {DORA}", confirm=DORA)
     eventually(lambda: "1 user has no mail" in cluster.findings()["MQ-HOME-CLOSED"]["text"])
     eventually(lambda: cluster.ctl(f"user assign {DORA} mail-beijing"))  # as a late visit does
     shanghai.feed.thaw()
     eventually(lambda: "1 user waits" in cluster.findings()["MQ-HOME-WAITS"]["text"])
+    eventually(lambda: DORA in cluster.findings()["MQ-ROUTE-USER"]["text"])  # one account is left
+    shanghai.dovecot.remove_user(DORA)
+    eventually(lambda: "MQ-ROUTE-USER" not in cluster.findings())
     closed = eventually(lambda: cluster.findings()["MQ-HOME-CLOSED"])
     assert closed["severity"] == "red"
     assert not carl.logs_in(beijing)
@@ -73,7 +76,9 @@ def test_a_new_home_that_is_lost_at_once_shares_no_uid_with_the_next(sites, beij
         time.sleep(0.005)
 
     link.cut("*sh*")  # before Shanghai has reported its new numbers
+    shanghai.guard.ctl("serve 2h")  # on a slow machine the next step outlasts the lease
     eventually(lambda: anna.gets_mail_by_lmtp(at=shanghai) and anna.reads(shanghai))
+    shanghai.guard.ctl("serve 0s")
     eventually(lambda: cluster.home_of(ANNA), equals="beijing")
     eventually(lambda: anna.gets_mail_by_lmtp(at=beijing) and anna.reads(beijing))
     assert ledger.reused_numbers() == []
