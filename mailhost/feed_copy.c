@@ -99,6 +99,7 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
         }
     }
     handover_visited(&f->handover, u, v);
+    takeover_visited(&f->takeover, u->name);
     if (v->homeless) {
         homes_forgotten(&f->homes, u->name);
     }
@@ -449,6 +450,7 @@ static void start_moves(struct feed *f)
                                     .gate = &f->gate,
                                     .homes = &f->homes,
                                     .routes = &f->routes,
+                                    .roster = &f->roster,
                                     .problems = &f->problems,
                                     .taken = on_taken,
                                     .arg = f};

@@ -99,8 +99,8 @@ static struct takeover_box *find_box(struct takeover_user *u, ProtobufCBinaryDat
     return NULL;
 }
 
-/* Mail that the old home cannot read was never going to come. If only a third store has a copy
- * of a mailbox, no message waits. Dovecot's UIDVALIDITY is then the earliest possible time. */
+/* Mail that the old home cannot read was never going to come. If a third store has a copy of a
+ * mailbox, its old mail does not wait. Dovecot's UIDVALIDITY is then the earliest possible time. */
 static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
                       const Mq__StoreCursor *here)
 {
@@ -109,9 +109,10 @@ static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
         home->messages <= home->damaged + (here != NULL ? here->messages : 0)) {
         return false;
     }
-    uint64_t since_ms = here != NULL            ? here->missing_ms
-                        : home->waiting_ms != 0 ? home->waiting_ms
-                                                : m->uidvalidity * UINT64_C(1000);
+    uint64_t since_ms = here != NULL ? here->missing_ms
+                        : m->n_stores == 1 && home->waiting_ms != 0
+                            ? home->waiting_ms
+                            : m->uidvalidity * UINT64_C(1000);
     return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
 }
 
@@ -190,6 +191,30 @@ static enum status confirm(struct takeover_user *u)
     return user_record_confirm(&u->confirm, u->takeover->uplink, &m);
 }
 
+/* A visit under way may have read the old numbers. If it reported them after the confirmation,
+ * has_reported() of the next home would take them for the raised ones. */
+static enum status confirm_after_visit(struct takeover_user *u)
+{
+    const struct feed_user *visited = roster_find(u->takeover->roster, u->user->name);
+    u->awaits_visit = visited != NULL && visited->state == USER_RUNNING;
+    return u->awaits_visit ? OK : confirm(u);
+}
+
+void takeover_visited(struct takeover *t, const char *user)
+{
+    for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
+        struct takeover_user *u = &t->users[i];
+        if (u->awaits_visit && strcmp(u->user->name, user) == 0) {
+            u->awaits_visit = false;
+            enum status s =
+                t->stopping || !list_linked(&u->user->move) ? STATUS_CLOSED : confirm(u);
+            if (s != OK) {
+                advance(u, s);
+            }
+        }
+    }
+}
+
 /* ---- the steps ---- */
 
 static void failed(struct takeover_user *u, enum takeover_step end, enum status status)
@@ -255,7 +280,7 @@ static enum status begin_step(struct takeover_user *u)
         case TAKEOVER_RAISES:
             return raise_next(u);
         case TAKEOVER_CONFIRMS:
-            return confirm(u);
+            return confirm_after_visit(u);
         default:
             return OK; /* CLOSES: takeover_tick() looks whether it is done */
     }
@@ -424,7 +449,7 @@ void takeover_stop(struct takeover *t)
 void takeover_deinit(struct takeover *t)
 {
     for (unsigned i = 0; t->users != NULL && i < TAKEOVER_USERS; i++) {
-        if (list_linked(&t->users[i].wait)) {
+        if (list_linked(&t->users[i].wait) || t->users[i].awaits_visit) {
             over(&t->users[i], TAKEOVER_WITHDRAWN, OK);
         }
     }

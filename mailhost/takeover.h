@@ -52,6 +52,7 @@ struct takeover_user {
     struct takeover_lane *lane; /* NULL: it has none */
     struct list wait;           /* takeover->waiting */
     struct user_record record;
+    bool awaits_visit; /* CONFIRMS has not begun yet */
     struct call confirm;
 };
 
@@ -63,6 +64,7 @@ struct takeover {
     struct gate *gate;
     struct homes *homes;
     const struct routes *routes;
+    struct roster *roster;
     struct problems *problems;
     void (*taken)(struct takeover *t, const char *user);
     void *arg;
@@ -78,6 +80,8 @@ struct takeover {
 
 /* To be called often. */
 void takeover_tick(struct takeover *t);
+/* A visit of this user has ended. */
+void takeover_visited(struct takeover *t, const char *user);
 /* The memory stays until the loop has run out. */
 void takeover_stop(struct takeover *t);
 void takeover_deinit(struct takeover *t);

@@ -6,7 +6,7 @@
  *   ASKS      the record: the highest numbers that the other stores have given out
  *   RAISES    UIDNEXT and HIGHESTMODSEQ of each mailbox go above these numbers. The old home may
  *             have given out many more that it never reported, so there is TAKEOVER_ROOM between.
- *   CONFIRMS  Only now the record has the new home.
+ *   CONFIRMS  Only now the record has the new home. A visit that is under way ends first.
  *
  * A user without a copy is not taken over, because a mail store that is not mounted looks the same.
  * The user waits, and `status` says so. The first mailbox in this store ends that. In an automatic
