@@ -45,6 +45,7 @@ def test_no_session_ends_in_the_mode_auto(sites, beijing, shanghai, cluster, lin
         shanghai.guard.kill()
         shanghai.guard.start()
         for program in (beijing.feed, beijing.guard):
+            cluster.wait_until_whole()  # a program that stops does not wait for an election
             assert program.stop() == 0
             assert not beijing.guard.is_armed()
             program.start()

@@ -75,6 +75,7 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
                              rf"beijing \S+ up {len(users)} ", "Failover: auto"))
 
     beijing.feed.freeze()
+    beijing.guard.ctl("serve 2h")  # on a slow machine the steps until the fire outlast the lease
     anna = at_work[0]
     frozen_at = time.time()
     stranded = anna.appends(at=door, count=2)
@@ -83,6 +84,7 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
     assert mbsync.pulls() == Counter(anna.accepted)
     beijing.burn()
     fire = time.monotonic()
+    beijing.guard.ctl("serve 0s")
     assert answer_of_lmtp(anna.user, shanghai) == 451
     anna.gets_mail(at=shanghai)  # it waits in the queue
     waits = seconds_to_login(at_work, door, fire)

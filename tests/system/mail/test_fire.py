@@ -42,9 +42,10 @@ def held(site):
 
 
 def reported_up_to(report, at_lost_site):
-    return min(int(datetime.fromisoformat(window["reported_up_to"]).timestamp())
-               for window in report["windows"]
-               if window["at_lost_site"] == at_lost_site and window["shard"] == "mail-beijing")
+    times = [window["reported_up_to"] for window in report["windows"]
+             if window["at_lost_site"] == at_lost_site and window["shard"] == "mail-beijing"]
+    assert times and all(times), "A store has not reported all of its users yet."
+    return min(int(datetime.fromisoformat(each).timestamp()) for each in times)
 
 
 @pytest.mark.root
