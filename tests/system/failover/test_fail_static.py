@@ -191,8 +191,8 @@ def test_the_third_site_serves_all_and_gives_them_back(sites, beijing, shanghai,
     singapore = sites.add_singapore()
     sites.start(ANNA, BO, delay_ms=15, nodes=THREE_NODES | STANDBY, paired=False, mode="auto")
     sites.pair()
+    have_mail(sites, ledger)  # else a probe message may leave the only INBOX at the wrong site
     sites.set_mode("auto")
-    have_mail(sites, ledger)
     cluster.nodes["wit1"].kill()
     for site in (beijing, shanghai):
         site.burn()
