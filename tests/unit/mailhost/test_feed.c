@@ -123,6 +123,17 @@ static void a_hint_goes_before_the_first_visits_of_other_users(void)
     end();
 }
 
+/* It need not be the first of the programs: the feed asks for Dovecot's facts after each sweep. */
+static struct program *program_that_hangs(void)
+{
+    for (size_t i = 0; i < sizeof(programs) / sizeof(*programs); i++) {
+        if (programs[i].child != NULL && programs[i].hangs) {
+            return &programs[i];
+        }
+    }
+    return NULL;
+}
+
 static void a_hint_of_a_change_that_the_visit_under_way_missed_waits_for_its_end(void)
 {
     begin_without_sweeps();
@@ -131,7 +142,8 @@ static void a_hint_of_a_change_that_the_visit_under_way_missed_waits_for_its_end
     inbox->behaviour = HANGS;
     inbox->modseq = 6;
     touch("bo");
-    TURN_UNTIL(programs[0].hangs);
+    TURN_UNTIL(program_that_hangs() != NULL);
+    struct program *session = program_that_hangs();
     inbox->behaviour = GOOD;
     inbox->modseq = 7;
     uint64_t looks = feed.counters.looks;
@@ -140,11 +152,11 @@ static void a_hint_of_a_change_that_the_visit_under_way_missed_waits_for_its_end
         turn();
     }
     CHECK_EQ(feed.counters.looks, looks);
-    programs[0].hangs = false;
-    say(programs,
+    session->hangs = false;
+    say(session,
         "* 0 EXISTS\r\n* OK [UIDVALIDITY 77] v\r\n* OK [UIDNEXT 1] n\r\n"
         "* OK [HIGHESTMODSEQ 6] h\r\n");
-    programs[0].over = true; /* it dies: the visit fails */
+    session->over = true; /* it dies: the visit fails */
     TURN_UNTIL(feed_user_find(user("bo"), &guid)->cursor.modseq == 7);
     end();
 }
