@@ -39,8 +39,8 @@ COPY tools/install-deps.sh tools/
 RUN [ -n "$PREBUILT" ] || tools/install-deps.sh build
 COPY . .
 RUN [ -n "$PREBUILT" ] || { cmake --preset release && \
-        cmake --build --preset release --target mailquorumd mailfeed mailguard clusterctl mq-replay \
-            linkproxy; }
+        cmake --build --preset release --target mailquorumd mailfeed mailguard clusterctl \
+            mq-replay linkproxy; }
 RUN cd "${PREBUILT:-build/release}" && \
     install -D -t /out/bin bin/mailquorumd bin/mailfeed bin/clusterctl bin/mq-replay && \
     install -D -t /out/lab bin/mailguard linkproxy && \

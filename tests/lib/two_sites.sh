@@ -118,4 +118,7 @@ mail_equal() {
 
 becomes_equal() { until_ 90 mail_equal "$@" >/dev/null || mail_equal "$@"; }
 
-all_mail_is_twice() { [[ $(cluster_ctl status) =~ ^(OK|BLUE)\ (.*\ served,\ and\ )?all\ recorded\ mail\ exists\ at\ two\ sites ]]; }
+all_mail_is_twice() {
+    local twice='^(OK|BLUE) (.* served, and )?all recorded mail exists at two sites'
+    [[ $(cluster_ctl status) =~ $twice ]]
+}

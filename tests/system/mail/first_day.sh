@@ -90,7 +90,10 @@ true_and_settled() { # LINE STATE
     true_now "$@" && [[ $missing == nothing ]]
 }
 
-once() { echo "^YELLOW ([0-9]+ users are served. )?MAIL_ONCE: $1 messages? [^ ]* exists? at one site only"; }
+once() {
+    echo "^YELLOW ([0-9]+ users are served. )?MAIL_ONCE:" \
+        "$1 messages? [^ ]* exists? at one site only"
+}
 
 # after EVENT LINE STATE: LINE is a regular expression.
 after() {

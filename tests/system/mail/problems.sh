@@ -80,7 +80,10 @@ named 60 'a locked mailbox, with its holder' sh1 "MQ-FEED-USER-STUCK.*bo.*$HOLDE
 for tries in $(seq $((100 * MQ_PATIENCE))); do if there anna 2; then break; fi; sleep 0.2; done
 there anna 2 || fail 'anna waits for bo'
 kill "$HOLDER"
-for tries in $(seq $((200 * MQ_PATIENCE))); do grep -q MQ-FEED-USER-STUCK <<<"$(cluster_ctl --node sh1 status -o wide 2>/dev/null)" || break; sleep 0.2; done
+for tries in $(seq $((200 * MQ_PATIENCE))); do
+    grep -q MQ-FEED-USER-STUCK <<<"$(cluster_ctl --node sh1 status -o wide 2>/dev/null)" || break
+    sleep 0.2
+done
 
 dovecot_user "$D/d" hang
 cluster_user hang mail-beijing || fail 'user hang'

@@ -87,7 +87,12 @@ gets_in() {
 crowd reconnect 400 6 "$strangers"
 check strangers_who_come_again_and_again_do_not_stop_it serves
 check nor_keep_out_an_administrator_who_is_40_ms_away until_ 4 gets_in "$far"
-crowded() { "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" --node "$first" status -o wide >"$MQ_TMP/said"; cat "$MQ_TMP/said"; [[ $(tr -s ' \n' ' ' <"$MQ_TMP/said") =~ $1 ]]; }
+crowded() {
+    "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" --node "$first" status -o wide \
+        >"$MQ_TMP/said"
+    cat "$MQ_TMP/said"
+    [[ $(tr -s ' \n' ' ' <"$MQ_TMP/said") =~ $1 ]]
+}
 check and_it_keeps_its_peers keeps_peers
 wait "$CROWD"
 "$CLUSTER_BIN/clusterctl" cert issue operator vera --role viewer --ca "$CLUSTER_DIR/ca" --out "$MQ_TMP/vera" >/dev/null 2>&1

@@ -349,7 +349,10 @@ breaks() {
     echo broken >"$CLUSTER_DIR/$first/node.crt"
     hup 'tls.reload_refused message=MQ-TLS-FILES'
 }
-status_says() { timeout 10 "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" status -o wide >"$MQ_TMP/status"; grep "$first could not reload its certificates" "$MQ_TMP/status"; }
+status_says() {
+    timeout 10 "$CLUSTER_BIN/clusterctl" --config "$CLUSTER_CONF" status -o wide >"$MQ_TMP/status"
+    grep "$first could not reload its certificates" "$MQ_TMP/status"
+}
 check a_connection_ends_with_the_certificate_that_opened_it ends_with_its_certificate
 check forty_reloads_are_taken_over_and_the_oldest_connections_end forty_reloads
 check a_broken_certificate_is_not_taken_over breaks

@@ -89,7 +89,10 @@ check and_one_of_another_cluster refused bj1 'copy log.key from another data nod
 cat "$MQ_TMP/log.key" >>"$key"
 cluster_start bj1
 check with_the_old_key_as_well_it_starts cluster_wait 30 home
-others_wait() { cluster_ctl status -o wide >"$MQ_TMP/status"; grep 'the replica of mail on sh1: OUTDATED: .*sealed' "$MQ_TMP/status"; }
+others_wait() {
+    cluster_ctl status -o wide >"$MQ_TMP/status"
+    grep 'the replica of mail on sh1: OUTDATED: .*sealed' "$MQ_TMP/status"
+}
 check its_new_key_seals write three
 check which_others_lack_and_status_says_so until_ 20 others_wait
 cluster_stop sh1
