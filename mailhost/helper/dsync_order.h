@@ -12,8 +12,9 @@
 #define DSYNC_MAILBOX_MAX 1000u /* bytes of a name */
 #define DSYNC_WHY_MAX     1024
 
-/* UIDs and MODSEQs that a lost home may have given out, and never reported. */
-#define NUMBERS_UNSEEN 1000u
+/* UIDs and MODSEQs that a lost home may have given out, and never reported. A takeover leaves as
+ * many (mailhost/takeover_plan.h), but only in the mailboxes that the new home has. */
+#define NUMBERS_UNSEEN 100000u
 
 enum dsync_task {
     /* Runs of dsync: */
@@ -26,7 +27,8 @@ enum dsync_task {
     /* No runs: */
     DSYNC_CONNECT, /* connects to Dovecot. It has no answer */
     DSYNC_WHY,     /* fails with the error that Dovecot has logged in the last run, if any */
-    DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
+    DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on.
+                    * With the INBOX, the user's counters of UIDVALIDITY restart, too */
     DSYNC_PROBE,   /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
     /* No runs. The text of DSYNC_OK has these values (doveadm_value): */
     DSYNC_LIST, /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */

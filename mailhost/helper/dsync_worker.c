@@ -318,6 +318,9 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_WHY:
             return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
+            if (strcmp(o->mailbox.name, "INBOX") == 0) {
+                work_folder_restart_uidvalidity(s, o);
+            }
             return work_folder_raise(s, o, o->mailbox.name);
         case DSYNC_PROBE:
             return work_folder_probe(s, o);

@@ -1,6 +1,6 @@
 /* Lets a Maildir folder take the place of an INBOX. Dovecot can neither delete nor rename an INBOX
- * that is the top of a Maildir. So this is the one place where Mailquorum touches the files of a
- * mail store. It only renames them, and holds Dovecot's lock of the UID list meanwhile.
+ * that is the top of a Maildir. So this is the one place where Mailquorum touches the files of
+ * messages. It only renames them, and holds Dovecot's lock of the UID list meanwhile.
  *
  * It runs as root in directories that belong to a user. So it opens each directory once, follows no
  * link below it, and refuses directories of different owners. */

@@ -9,10 +9,13 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/clock.h"
+#include "base/log_line.h"
 #include "base/text.h"
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/maildir.h"
 #include "mailhost/helper/reader.h"
+#include "mailhost/helper/uidvalidity.h"
 
 #define RUN(s, ...)   doveadm_server_run(s, WORDS(__VA_ARGS__))
 #define WORK_SCRIPTS  WORK_FOLDER "scripts" /* exists until a restored INBOX has its attributes */
@@ -182,6 +185,26 @@ bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, co
 {
     return RUN(s, "mailbox update", "--min-next-uid", number(o->mailbox.uidnext).text,
                "--min-highest-modseq", number(o->mailbox.modseq).text, "--", name);
+}
+
+/* name: of any folder in the namespace. */
+static void restart_uidvalidity(struct doveadm_server *s, const char *name)
+{
+    struct folder_name control = ask(s, WORDS("mailbox path", "-t", "control", "--", name));
+    if (!uidvalidity_restart(control.text, clock_wall_ms(&clock_system) / 1000)) {
+        log_warn("event=helper.uidvalidity_stays user=%s folder=\"%s\" why=\"%s\"", s->user, name,
+                 control.text[0] == '\0' ? s->why : strerror(errno));
+    }
+}
+
+void work_folder_restart_uidvalidity(struct doveadm_server *s, const struct dsync_order *o)
+{
+    struct setting_list more;
+    restart_uidvalidity(s, "INBOX");
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; i < more.n; i++) {
+        restart_uidvalidity(s, joined(more.items[i], WORK_REFILL).text);
+    }
 }
 
 bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, const char *uids)

@@ -31,6 +31,9 @@ bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct 
 bool work_folder_probe(struct doveadm_server *s, const struct dsync_order *o);
 /* The folder gives new messages at least the numbers of o->mailbox. */
 bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, const char *name);
+/* In each namespace of the user (uidvalidity.h). A failure is only logged: a user must not stay
+ * without mail for it. */
+void work_folder_restart_uidvalidity(struct doveadm_server *s, const struct dsync_order *o);
 
 /* At the copy: copies messages of the mailbox into a new WORK_REJOIN. */
 bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
