@@ -374,8 +374,9 @@ static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *r
     snprintf(u->leaves_to, sizeof(u->leaves_to), "%s", row->next);
     u->vouched = row->vouched;
     u->automatic = row->stage == MOVE_AUTOMATIC;
+    bool fails_over = row->next[0] != '\0' && !home_move_is_planned(row->stage);
     set_member(&h->evicted, &h->evicted_n, &u->evict,
-               u->automatic && p->home.closed && !p->moves_here);
+               fails_over && p->home.closed && !p->moves_here);
 }
 
 static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, uint64_t read_ms)

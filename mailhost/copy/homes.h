@@ -53,7 +53,7 @@ struct home_user {
     /* While this store shall become the home (takeover.h), or give the user up (handover.h). */
     struct list move;  /* homes->moving */
     struct list leave; /* homes->leaving */
-    struct list evict; /* homes->evicted: an automatic failover takes the user from this store */
+    struct list evict; /* homes->evicted: a failover takes the user from this store */
     char leaves_to[NAME_MAX_BYTES + 1];
     bool vouched;             /* Home.vouched */
     bool automatic;           /* the order is MOVE_AUTOMATIC */

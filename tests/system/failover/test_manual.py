@@ -1,5 +1,6 @@
 """A site burns in the mode `manual`. One command moves its users, and one brings them back."""
 import re
+import shutil
 import time
 
 import pytest
@@ -50,6 +51,42 @@ def test_users_read_on_and_the_last_mail_comes_home_by_itself(sites, beijing, sh
     eventually(lambda: ledger.lost(shanghai), equals=[])
     assert ledger.doubled(shanghai) == ledger.reused_numbers() == []
     assert {id for _, id in ledger.renumbered()} == set(stranded)
+
+
+@pytest.mark.seconds(90)
+def test_a_user_who_waits_for_the_new_home_is_red_and_then_repeats_no_uidvalidity(
+        sites, beijing, shanghai, cluster, ledger):
+    sites.start(ANNA, nodes=THREE_NODES, mode="manual")
+    anna = ledger.client(ANNA)
+    anna.appends(at=beijing)
+    sites.wait_until_read_back(ANNA)
+    shanghai.feed.stop()
+
+    def uses_a_new_folder(site):
+        site.dovecot.adm(f"mailbox create -u {ANNA} Sent")
+        eventually(lambda: anna.appends(at=site, folder="Sent"))
+        eventually(lambda: anna.reads(at=site))
+
+    # Both counters are equal if a new user's first message is copied within its second.
+    home, copy = (site.dovecot.home(ANNA) / "Maildir" for site in sites)
+    for file in copy.glob("dovecot-uidvalidity*"):
+        file.unlink()
+    for file in home.glob("dovecot-uidvalidity*"):
+        shutil.chown(shutil.copy(file, copy), file.stat().st_uid, file.stat().st_gid)
+    uses_a_new_folder(beijing)
+    beijing.burn()
+    cluster.change("failover beijing --old-host-is-off burnt --no-wait", confirm="beijing")
+    beijing.come_back()
+    assert eventually(lambda: cluster.findings()["MQ-HOME-CLOSED"])["severity"] == "red"
+    assert "is served" not in cluster.screen("status")
+    eventually(lambda: not anna.logs_in(beijing))
+
+    beijing.feed.stop()  # or its folder might come home first
+    shanghai.feed.start()
+    eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
+    uses_a_new_folder(shanghai)
+    assert ledger.reused_numbers() == []
+    assert shanghai.feed.events("helper.uidvalidity_stays") == []
 
 
 @pytest.mark.seconds(100)
