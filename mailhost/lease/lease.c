@@ -70,6 +70,8 @@ static void hear_guard(struct lease *l)
         l->unseen_ms = guard_has(l, GUARD_SEES_DOVECOT) ? 0
                        : l->unseen_ms != 0              ? l->unseen_ms
                                                         : uv_now(l->homes->loop);
+        /* Only a later report counts: a Dovecot that starts may answer before the guard sees it. */
+        l->outside = l->unseen_ms != 0 && l->host.answers_ms > l->unseen_ms + LEASE_OUTSIDE_MS;
     }
 }
 
@@ -79,15 +81,9 @@ static bool is_guard_silent(const struct lease *l)
     return l->unanswered > LEASE_UNANSWERED_MAX;
 }
 
-/* A Dovecot that answers, and is not in the cgroups of the guard, would outlive the fence. */
-static bool is_dovecot_outside(const struct lease *l)
-{
-    return l->unseen_ms != 0 && l->host.answers_ms > l->unseen_ms + LEASE_OUTSIDE_MS;
-}
-
 static bool is_unguarded(const struct lease *l)
 {
-    return is_guard_silent(l) || is_dovecot_outside(l) || l->homes->file.directory < 0;
+    return is_guard_silent(l) || l->outside || l->homes->file.directory < 0;
 }
 
 bool lease_can_fence(const struct lease *l)
@@ -211,7 +207,7 @@ static void say_problems(struct lease *l)
                 (struct problem_facts){0});
     set_problem(l, PROBLEM_FORCED, l->report.forced_ms > 0 && !is_guard_silent(l),
                 (struct problem_facts){.numbers = {l->report.forced_ms}});
-    set_problem(l, PROBLEM_GUARD, is_wanted(l) && (is_guard_silent(l) || is_dovecot_outside(l)),
+    set_problem(l, PROBLEM_GUARD, is_wanted(l) && (is_guard_silent(l) || l->outside),
                 (struct problem_facts){.cause = is_guard_silent(l) ? CAUSE_SILENT : CAUSE_NONE,
                                        .names = {socket}});
 }

@@ -50,6 +50,7 @@ struct lease {
     uint64_t sick_ms;              /* how long, without the time behind the fence */
     uint64_t recovered_ms;         /* see LEASE_RECOVERY_MS */
     uint64_t unseen_ms; /* loop time since when the guard sees no Dovecot; 0: it sees one */
+    bool outside;       /* a Dovecot has answered meanwhile, which would outlive the fence */
     int guard;          /* -1: not connected */
     unsigned unanswered;
     struct guard_report report;
