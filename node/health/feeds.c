@@ -35,6 +35,13 @@ static void silence(const struct judged *j, const Mq__FeedStatus *s, uint64_t ag
         text_name(s->store, names[0]), text_name(s->host, names[1]), text_name(s->site, names[2]),
         s->stopping ? "was stopped" : "has been silent for", span_format(age_ms, span),
         s->stopping ? " ago" : "");
+    if (s->stopping && s->copy_to[0] != '\0') { /* HOME_DOWN does not speak of this one */
+        text_format(at->next, sizeof(at->next),
+                    "start mailfeed on %s. If that host stays off, move its users: clusterctl "
+                    "failover %s --plan",
+                    text_word(s->host, "that host"), text_word(s->store, "STORE"));
+        return;
+    }
     text_format(at->next, sizeof(at->next),
                 "check that mailfeed runs on %s and reaches a node. Its log says which nodes it "
                 "tries. A retired host disappears here after a day",

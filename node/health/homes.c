@@ -28,12 +28,25 @@ static bool nodes_were_stopped(const struct observation *o, const char *site)
     return stopped;
 }
 
-/* 0: the feed reports, or an operator has caused its silence. */
-static uint64_t silence_ms(const struct observation *o, const Mq__StatusView *v,
-                           const struct mail_sum *x, const Mq__FeedView *feed)
+static const struct finding *find_site_down(const struct findings *f, const char *site)
 {
-    if ((feed != NULL && (!feed->silent || feed->status->stopping)) ||
-        nodes_were_stopped(o, x->site)) {
+    for (const struct finding *at = f->items; at < f->items + f->n; at++) {
+        if (at->kind == FINDING_SITE_DOWN && strcmp(at->object, site) == 0) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
+/* 0: the feed reports, or an operator has caused its silence. A feed that has stopped with all
+ * nodes of its site is no such case: a UPS shuts a site down in that way. */
+static uint64_t silence_ms(const struct observation *o, const Mq__StatusView *v,
+                           const struct mail_sum *x, const Mq__FeedView *feed,
+                           const struct findings *f)
+{
+    bool meant = feed != NULL && feed->status->stopping ? find_site_down(f, x->site) == NULL
+                                                        : nodes_were_stopped(o, x->site);
+    if ((feed != NULL && !feed->silent) || meant) {
         return 0;
     }
     /* This node may have just started, or only its own link to that site is cut. */
@@ -67,7 +80,7 @@ static void judge_store(const struct observation *o, const Mq__StatusView *v,
     const Mq__FeedProblem *dovecot =
         feed != NULL ? record_feed_problem(feed->status, PROBLEM_DOVECOT) : NULL;
     uint64_t ms =
-        dovecot != NULL ? record_ms_since(v, dovecot->since_ms) : silence_ms(o, v, x, feed);
+        dovecot != NULL ? record_ms_since(v, dovecot->since_ms) : silence_ms(o, v, x, feed, f);
     if (ms <= v->delay_max_ms || findings_have(f, FINDING_FAILING_OVER)) {
         return;
     }
@@ -88,12 +101,8 @@ static void judge_store(const struct observation *o, const Mq__StatusView *v,
 /* A feed counts as silent some seconds later than the nodes that have burned with it. */
 static bool unheard_since_its_site(const Mq__FeedView *feed, const struct findings *f)
 {
-    for (const struct finding *at = f->items; at < f->items + f->n; at++) {
-        if (at->kind == FINDING_SITE_DOWN && strcmp(at->object, feed->status->site) == 0) {
-            return feed->age_ms + LAST_WORD_MS > at->since_ms;
-        }
-    }
-    return false;
+    const struct finding *down = find_site_down(f, feed->status->site);
+    return down != NULL && feed->age_ms + LAST_WORD_MS > down->since_ms;
 }
 
 static enum mail_service service_of(const Mq__FeedView *feed, const struct findings *f)

@@ -208,6 +208,21 @@ static void a_home_is_down_when_nothing_else_explains_a_long_silence(void)
     }
 }
 
+static void a_site_that_was_shut_down_in_good_order_is_red_too(void)
+{
+    begin();
+    mx1->copy_to = MAIL_TEXT("shanghai");
+    mx1->stopping = true;
+    m.feeds[0].age_ms = 60001;
+    reported(0, 60001);
+    m.holdings[0][0].homes = 6;
+    CHECK(strstr(judge_all()->next, "clusterctl failover beijing --plan") != NULL);
+    judge();
+    findings_add(&w.verdict.findings, FINDING_SITE_DOWN, SEVERITY_ORANGE, "beijing");
+    verdict_judge_mail(&w.o, &m.view, &w.verdict);
+    begins_with(w.verdict.summary, "HOME_DOWN: 6 users probably have no mail");
+}
+
 static void users_who_have_lost_their_inbox_are_red_and_come_first(void)
 {
     begin();
@@ -368,6 +383,7 @@ CHECK_MAIN
     RUN(held_deletions_of_all_shards_are_one_red_finding_with_names);
     RUN(a_large_deletion_is_a_blue_note_with_its_undelete);
     RUN(a_home_is_down_when_nothing_else_explains_a_long_silence);
+    RUN(a_site_that_was_shut_down_in_good_order_is_red_too);
     RUN(users_who_have_lost_their_inbox_are_red_and_come_first);
     RUN(a_feed_is_named_when_it_is_silent_or_late_or_has_problems);
     RUN(sweeps_over_a_minute_apart_are_named_where_mail_is_copied);
