@@ -78,7 +78,7 @@ const size_t nouns_n = sizeof(nouns) / sizeof(nouns[0]);
 
 const struct group daily[] = {
     {"look",
-     {"status", "user show", "copy status", "lag", "explain", "events", "report lost-site"}},
+     {"status", "home show", "copy status", "lag", "explain", "events", "report lost-site"}},
     {"move users", {"switchover", "failover", "failback", "pause", "resume"}},
     {"get mail back", {"held list", "undelete", "repair"}},
     {"set up", {"init", "join", "copy pair", "member replace", "config set"}},
@@ -427,7 +427,7 @@ const struct command commands[] = {
      .summary = "which shard serves a user",
      .text = "Shows the user's shard, and whether the shard knows the user already.",
      .args = "USER",
-     .examples = {{"user show anna", "where anna is"}},
+     .examples = {{"user show anna", "the shard of anna"}},
      .run = run_user_show},
     {.words = "mailbox list",
      .summary = "the mailboxes of a user",

@@ -125,8 +125,11 @@ static json_t *show_pair(const Mq__PairView *p, struct screen *s)
     json_t *conditions = json_array();
     show_stage(p, s);
     for (size_t i = 0; i < p->n_conditions; i++) {
-        screen_line(s, "  %s  %s", p->conditions[i]->ok ? "ok    " : "BLOCKS",
-                    p->conditions[i]->text);
+        /* Before a host is lost, the wait for its lease would read as a fault. */
+        if (p->stage >= PAIR_REFUSED || strcmp(p->conditions[i]->name, "fenced") != 0) {
+            screen_line(s, "  %s  %s", p->conditions[i]->ok ? "ok    " : "BLOCKS",
+                        p->conditions[i]->text);
+        }
         json_array_append_new(conditions, predicate_json(p->conditions[i]));
     }
     if (p->still_armed[0] != '\0') {

@@ -285,7 +285,8 @@ static void check_switchover(struct move *m, const struct leg *l)
     const Mq__FeedStatus *feed = feed_of(m, l->from);
     const char *third = feed != NULL ? mail_sums_third(feed) : NULL;
     demand(m, "old_home", store_age_answers(&m->ages, l->from), l->from,
-           "does not answer. If its host is lost, use clusterctl failover");
+           "does not answer. Start Dovecot and mailfeed there. If its host is lost, use clusterctl "
+           "failover");
     demand(m, "new_home", store_age_answers(&m->ages, l->to), l->to,
            "does not answer. Start Dovecot and mailfeed there");
     demand(m, "copy",

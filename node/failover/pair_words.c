@@ -19,7 +19,7 @@ static const struct {
     [PAIR_IS_STURDY] = {"quorum", "the quorum survives the loss of either site",
                         "the quorum would not survive the loss of the site of @"},
     [PAIR_IS_READY] = {"ready", "both hosts route and serve their users",
-                       "@ is silent or sick, or has not passed its trial"},
+                       "@ is silent or sick, or does not route (mode observe, or no trial passed)"},
     [PAIR_HAS_LOSS] = {"loss", NULL, NULL},
     [PAIR_HAS_SURVIVOR] = {"survivor", "@ is well, and has had a quorum for 10s",
                            "@ is silent or sick, or has not had a quorum for 10s"},

@@ -57,9 +57,10 @@ static void away(const Mq__StatusView *v, const Mq__PairView *p, struct findings
 {
     const Mq__FeedView *feed = record_feed(v, p->stores[0]);
     struct finding *at = findings_add(f, FINDING_FAILED_OVER, SEVERITY_BLUE, p->stores[0]);
-    text_format(at->text, sizeof(at->text), "store %s serves no user since its failover to %s",
-                p->stores[0], p->stores[1]);
-    text_format(at->next, sizeof(at->next), "when its host is well: clusterctl failback %s",
+    text_format(at->text, sizeof(at->text),
+                "store %s serves no user, after a failover or a switchover", p->stores[0]);
+    text_format(at->next, sizeof(at->next),
+                "when its host is well, and nobody works on it: clusterctl failback %s",
                 text_word(feed != NULL ? feed->status->site : "", "SITE"));
 }
 
