@@ -80,8 +80,8 @@ void log_fail(struct log *l, enum status s, const char *what)
 
 uint64_t log_now_us(const struct log *l)
 {
-    return l->options.clock == NULL ? clock_monotonic_us()
-                                    : clock_monotonic_ms(l->options.clock) * 1000;
+    struct clock *c = l->options.clock;
+    return c == NULL || c == &clock_system ? clock_monotonic_us() : clock_monotonic_ms(c) * 1000;
 }
 
 uint64_t log_now_ms(const struct log *l)

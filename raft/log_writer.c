@@ -461,7 +461,7 @@ static enum status write_batch(struct log *l, struct log_write *w)
     w->what = "syncing a batch";
     uint64_t before = log_now_us(l);
     s = disk_sync(d, w->segment->file, w->site);
-    w->sync_us = log_now_us(l) - before;
+    w->sync_us = log_now_us(l) - before + 1; /* rounded up: 0 means that none was measured */
     if (s != OK) {
         return s;
     }
