@@ -94,7 +94,7 @@ static const struct {
                         false,
                         {"-f", "tab", "mailbox", "status", "-u", THE_USER, STATUS_FIELDS,
                          THE_PUBLIC}},
-    [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-u", THE_USER, "INBOX"}},
+    [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-t", "mailbox", "-u", THE_USER, "INBOX"}},
     [DOVEADM_KEPT] = {true, false, {NULL}}, /* only checked here */
     [DOVEADM_PROBE] = {true, false, {NULL}},
     [DOVEADM_MAP_HOMES] = {false, true, {NULL}},

@@ -38,7 +38,7 @@ enum doveadm_ask {
     DOVEADM_MESSAGES,   /* UID and GUID of each message in `mailbox` of a user */
     DOVEADM_REJOINING,  /* the same for WORK_REJOIN */
     DOVEADM_SETTINGS,   /* those that somebody has changed, of all parts of Dovecot */
-    DOVEADM_PATH,       /* where the INBOX of a user is */
+    DOVEADM_PATH,       /* where the messages of a user's INBOX are, not its index */
     DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
     DOVEADM_KEPT,       /* no command line: a line if doveadm-server keeps mail of `user` */
     DOVEADM_PROBE,      /* no command line: an enum store_probe, and a reason (probe_message.h) */
