@@ -27,7 +27,7 @@ class Feed(Process):
             "dovecot.config": dovecot.config_file,
             "dovecot.users_file": dovecot.users_file,
             "dovecot.hints": f"127.0.0.1:{hints_port}",
-            "dovecot.sweep_interval": "2s",
+            "dovecot.sweep_interval": self.lab.sweep_interval,
             "postfix.enabled": "no",
             "copy.listen": f"127.0.0.1:{self.copy_port}",
             "copy.kept_directory": dovecot.kept,

@@ -46,6 +46,7 @@ class Lab:
         # The path is short, because the name of a unix socket has at most 107 bytes.
         self.dir = Path(tempfile.mkdtemp(prefix="mq.", dir="/tmp"))
         self.dir.chmod(0o711)  # Dovecot and Postfix have users of their own
+        self.sweep_interval = "2s"  # of each feed
         self.processes = []
         self.cleanups = []  # functions that run when all processes have ended
         self._ports = random.SystemRandom().sample(PORTS, len(PORTS))
