@@ -104,6 +104,11 @@ pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(INIH REQUIRED IMPORTED_TARGET inih)
+# pkg-config would add libevent, which has all of core and extra a second time.
+find_library(EVENT_CORE event_core REQUIRED)
+find_library(EVENT_EXTRA event_extra REQUIRED)
+find_library(EVENT_OPENSSL event_openssl REQUIRED)
+find_library(SPF2 spf2 REQUIRED)
 find_program(PROTOC_C protoc-c)
 if(NOT PROTOC_C)
   message(FATAL_ERROR "protoc-c is missing. What to do: run tools/install-deps.sh build")
@@ -182,6 +187,11 @@ mq_room(mq_mailhost PATTERNS mailhost/*.c mailhost/*/*.c
         LINKS mq_net PkgConfig::XXHASH PkgConfig::JANSSON PkgConfig::INIH)
 mq_room(mq_ctl PATTERNS ctl/*.c ctl/*/*.c
         LINKS mq_proto mq_generated mq_base PkgConfig::JANSSON PkgConfig::INIH PkgConfig::OPENSSL)
+target_link_libraries(mq_ctl PUBLIC ${EVENT_EXTRA} ${EVENT_OPENSSL} ${EVENT_CORE} ${SPF2})
+# The assembler puts the files of the console into the program as they are.
+file(GLOB console_files ctl/serve/console/*)
+set_source_files_properties(ctl/serve/files.c PROPERTIES OBJECT_DEPENDS "${console_files}"
+  COMPILE_DEFINITIONS MQ_CONSOLE="${PROJECT_SOURCE_DIR}/ctl/serve/console/")
 
 set(node_libs mq_node mq_storage mq_raft mq_net mq_proto mq_generated mq_base)
 mq_program(mailquorumd node/mailquorumd_main.c INTO ${CMAKE_INSTALL_SBINDIR} LINKS ${node_libs})

@@ -11,6 +11,12 @@
 #define MIB (1024ull * KIB)
 #define GIB (1024ull * MIB)
 #define S   struct cluster_settings
+#define STEPS(key, phase, when)                                                                  \
+    {                                                                                            \
+        SETTING_STRING("incident", key, S, steps[phase], "",                                     \
+                       "what your people do " when ": OWNER: STEP; OWNER: STEP"),                \
+            "clusterctl incident show and the console name these steps when they are due", false \
+    }
 
 const struct cluster_setting cluster_setting_rows[] = {
     {SETTING_BOOLEAN("raft", "preference", S, preference, "yes",
@@ -76,6 +82,17 @@ const struct cluster_setting cluster_setting_rows[] = {
                       "least time between two automatic failovers of a pair of stores"),
      "for so long after a failover these two hosts are not fenced, and their users do not move",
      false},
+    {SETTING_LIST("mail", "domains", S, mail_domains, "",
+                  "the domains whose mail you take and send"),
+     "clusterctl doctor checks their MX and SPF records", false},
+    {SETTING_LIST("mail", "hosts", S, mail_hosts, "",
+                  "the names under which the internet knows your mail servers: SITE=NAME, at least "
+                  "one for each site with a mail store"),
+     "clusterctl doctor looks for these names and their addresses in the DNS", false},
+    STEPS("steps_0", 0, "in the first 30 minutes of an incident"),
+    STEPS("steps_30m", 1, "from 30 minutes to 2 hours"),
+    STEPS("steps_2h", 2, "from 2 to 8 hours"),
+    STEPS("steps_8h", 3, "from 8 to 24 hours"),
     {SETTING_INTEGER("cluster", "feature_level", S, feature_level, "1", 1, 1000,
                      "features that the cluster uses; raise it after an upgrade"),
      "the nodes use what the new release has added. Older releases can't take part any more", true},
@@ -129,9 +146,10 @@ enum status cluster_setting_check(const struct cluster_setting *s, const char *v
             (is == NULL || (strcmp(is + 1, COPY_OFF) != 0 && !copy_targets_parse(is + 1, to)))) {
             status =
                 error_set(e, STATUS_INVALID, "%s is not STORE=STORE@host:port", list->items[i]);
-        } else if (is == NULL) {
-            status = error_set(e, STATUS_INVALID, "%s: %s is not PATTERN=SHARD", s->row.key,
-                               list->items[i]);
+        } else if (is == NULL && s->row.offset != offsetof(S, mail_domains)) {
+            status =
+                error_set(e, STATUS_INVALID, "%s: %s is not %s", s->row.key, list->items[i],
+                          s->row.offset == offsetof(S, mail_hosts) ? "SITE=NAME" : "PATTERN=SHARD");
         }
     }
     return status;

@@ -7,6 +7,7 @@
 #define MQ_BASE_CLUSTER_SETTINGS_H
 
 #include "base/identity.h"
+#include "base/setting_text.h"
 #include "base/settings.h"
 
 #define CLUSTER_SETTING_KEY_MAX  64
@@ -15,6 +16,7 @@
 #define FAILOVER_LAG_MAX_MS      60000u /* the defaults of failover.max_lag and interval_min */
 #define FAILOVER_INTERVAL_MIN_MS 3600000u
 #define COPY_DELAY_MAX_MS        60000u /* the default of copy.delay_max */
+#define INCIDENT_PHASES          4u
 
 /* A store copies the mail of its users to its partner, and perhaps also to a store at a third site.
  * These stores may copy their mail to it. */
@@ -34,6 +36,8 @@ struct cluster_settings {
     int mode;                        /* enum failover_mode of proto/states.h, less MODE_OBSERVE */
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;     /* STORE=TARGETS, or STORE=off */
+    struct setting_list mail_domains, mail_hosts;  /* for clusterctl doctor */
+    char steps[INCIDENT_PHASES][SETTING_TEXT_MAX]; /* for clusterctl incident show */
 };
 
 struct cluster_setting {

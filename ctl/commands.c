@@ -60,6 +60,10 @@ const struct noun nouns[] = {
      "An entry is shared by all users or, with --user, belongs to one. If the outcome of a write "
      "is unknown, clusterctl repeats the write until it is known. The write is carried out only "
      "once."},
+    {"incident", "times when the status was orange or red",
+     "The nodes open an incident when the status has been orange or red for 5 seconds. It is over "
+     "when all is well again, and then a person closes it. The cluster keeps each one for 400 "
+     "days."},
     {"op", "long-running operations of the nodes",
      "The nodes begin and end these operations by themselves."},
     {"config", "settings of the whole cluster",
@@ -78,7 +82,8 @@ const size_t nouns_n = sizeof(nouns) / sizeof(nouns[0]);
 
 const struct group daily[] = {
     {"look",
-     {"status", "home show", "copy status", "lag", "explain", "events", "report lost-site"}},
+     {"status", "home show", "copy status", "explain", "incident show", "report lost-site",
+      "doctor"}},
     {"move users", {"switchover", "failover", "failback", "pause", "resume"}},
     {"get mail back", {"held list", "undelete", "repair"}},
     {"set up", {"init", "join", "copy pair", "member replace", "config set"}},
@@ -175,6 +180,79 @@ const struct command commands[] = {
      .examples = {{"events --since 10m", "the last ten minutes"},
                   {"events --follow -o ndjson", "for a program that watches"}},
      .run = run_events},
+    {.words = "doctor",
+     .summary = "check the whole set-up, and say how to correct it",
+     .text = "Checks what a failover will need: the cluster, its machines, the mail hosts, whether "
+             "two stores are alike, the DNS, and your habits such as backups. Each check has a "
+             "value, a limit and a cure. Name groups or single checks to see only these. The "
+             "groups are cluster, machines, mail, stores, dns and habits. The exit code is 10 if a "
+             "check fails or cannot be made.\n\n"
+             "--accept takes the present findings as meant. They no longer count, until they "
+             "change. A timer runs doctor --event daily.\n\n"
+             "Run doctor stores before you switch copying on. The feeds look at the settings of "
+             "Dovecot after each look at all mailboxes, so a change shows some seconds later. With "
+             "-o json, doctor settings lists each setting of a node that is not the default.",
+     .args = "[CHECK...]",
+     .flags = {"accept", "event"},
+     .marks = TABLE,
+     .timeout_ms = 600000,
+     .exits = {EXIT_DEGRADED, EXIT_NO_QUORUM},
+     .examples = {{"doctor", "all checks"},
+                  {"doctor stores", "what a copy would lose"},
+                  {"doctor pager --accept", "Prometheus pages us, so the nodes need not"}},
+     .run = run_doctor},
+    {.words = "incident list",
+     .summary = "the incidents, the newest one first",
+     .text = "USERS counts those who had no mail. Without --limit you see the last 50.",
+     .flags = {"limit"},
+     .marks = TABLE,
+     .examples = {{"incident list", "what has happened"}},
+     .run = run_incident_list},
+    {.words = "incident show",
+     .summary = "one incident: its timeline, who had no mail, what was lost",
+     .text = "The timeline has the events of all nodes, the decisions of the cluster, and the "
+             "commands of operators. While the incident is open you also see the steps that are "
+             "due, from the settings incident.steps_0 and the following ones. Without NUMBER you "
+             "see the newest incident.",
+     .args = "[NUMBER]",
+     .examples = {{"incident show", "the newest one"}},
+     .run = run_incident_show},
+    {.words = "incident close",
+     .summary = "check that mail works again, sign, and write the report",
+     .text = "It is refused unless the incident is over, and five checks pass. Postfix greets "
+             "within 200 ms. The MX and SPF records cover each site. Each mail host takes a burst "
+             "of 50 logins of its probe user. The stores are equal. And --name says who signs.\n\n"
+             "The cluster keeps the report, and incident show prints it again. With --out it also "
+             "goes into a file in that directory.",
+     .args = "[NUMBER]",
+     .flags = {"name", "out"},
+     .marks = LEADER,
+     .timeout_ms = 600000,
+     .exits = {EXIT_PARTLY},
+     .examples = {{"incident close --name Li --out reports", "the newest one"}},
+     .run = run_incident_close},
+    {.words = "metrics",
+     .summary = "the status as metrics for Prometheus",
+     .text = "Prints once what clusterctl serve has at /metrics. A value that is not known is left "
+             "out.",
+     .examples = {{"metrics", "each metric with its meaning"}},
+     .run = run_metrics},
+    {.words = "serve",
+     .summary = "serve the console for browsers, and metrics for Prometheus",
+     .text =
+         "It polls the cluster, and answers from memory: the console at /, metrics at /metrics, "
+         "and JSON below /v1/. It changes nothing, and runs only with the certificate of a "
+         "viewer. It listens at 127.0.0.1:7480. Any other address needs TLS, and a password or "
+         "certificates for its clients: see [serve] in clusterctl.conf(5). The unit "
+         "mailquorum-console runs it.",
+     .marks = COMMAND_ENDLESS,
+     .examples = {{"serve --config /etc/mailquorum/console.conf", "as the unit does"}},
+     .run = run_serve},
+    {.words = "poll",
+     .summary = "several screens of one view, again and again",
+     .text = "For serve: it prints a line of JSON for each screen, once a second.",
+     .marks = HIDDEN | COMMAND_ENDLESS,
+     .run = run_poll},
     {.words = "verify",
      .summary = "check that all replicas of each shard are equal",
      .text = "Every replica of a shard reports its digest (a check sum of its state) at the same "
@@ -566,6 +644,18 @@ const struct command commands[] = {
      .examples = {{"failback beijing --plan", "who would go home"},
                   {"failback beijing --confirm beijing --reason REBUILT", "move them"}},
      .run = run_failback},
+    {.words = "drill",
+     .summary = "rehearse a switchover and the way back, and time them",
+     .text = "Name test users, or a whole site. They move to the store that has their copy, and "
+             "back. Each of them has no mail for some seconds, twice, and loses none. The report "
+             "compares the time until the other site has served them with the goal of 45 "
+             "minutes. clusterctl doctor reminds you after 90 days.",
+     .args = "SITE_OR_USER...",
+     .marks = LEADER | DANGER,
+     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED, EXIT_DEGRADED, EXIT_PARTLY},
+     .examples = {{"drill test1 test2 --confirm test1 --reason Q1", "two test users"},
+                  {"drill beijing --plan", "all users of a site"}},
+     .run = run_drill},
     {.words = "pause",
      .summary = "fence no host and move no user by itself, for a time of work",
      .text =
@@ -581,29 +671,15 @@ const struct command commands[] = {
      .marks = LEADER,
      .examples = {{"resume", "the work is done"}},
      .run = run_resume},
-    {.words = "copy check",
-     .summary = "what would be lost if one mail store were a copy of the other",
-     .text = "Compares the Dovecots of two mail stores, before you switch copying on and after you "
-             "have changed something: users, formats, namespaces, plugins, quota and free space. "
-             "It also looks whether mailfeed configure has run there. Each "
-             "finding says what to do. The exit code is 0 only if nothing would be lost.\n\n"
-             "The feeds look at the settings of Dovecot after each look at all mailboxes, so a "
-             "change shows here some seconds later. Without STORE the command takes the two "
-             "stores that there are.",
-     .args = "[STORE] [STORE] [STORE]",
-     .timeout_ms = 600000,
-     .exits = {EXIT_DEGRADED},
-     .examples = {{"copy check", "the only two mail stores"},
-                  {"copy check beijing shanghai", "two of several"}},
-     .run = run_copy_check},
     {.words = "copy pair",
      .summary = "let two mail stores copy their mail to each other",
-     .text = "The plan has the findings of copy check, and the addresses by which the feeds reach "
-             "each other. These are the names of the mail hosts. Write STORE@host:port for another "
-             "address. You may leave out the stores if there is only one choice.\n\nThe command "
-             "refuses stores whose mail cannot be copied safely, or whose clients would not "
-             "survive a failover. The finding says how to change that.\n\nA third store, at a "
-             "site for disasters, gets the mail of both. They never wait for it.",
+     .text =
+         "The plan has the findings of doctor stores, and the addresses by which the feeds reach "
+         "each other. These are the names of the mail hosts. Write STORE@host:port for another "
+         "address. You may leave out the stores if there is only one choice.\n\nThe command "
+         "refuses stores whose mail cannot be copied safely, or whose clients would not "
+         "survive a failover. The finding says how to change that.\n\nA third store, at a "
+         "site for disasters, gets the mail of both. They never wait for it.",
      .args = "[STORE] [STORE] [STORE]",
      PLANS_MAIL,
      .examples = {{"copy pair --plan", "the only two mail stores"},
@@ -827,20 +903,12 @@ const struct command commands[] = {
                   {"config set raft.preference no --confirm raft.preference --reason CHG-90",
                    "from now on leaders stay where they are"}},
      .run = run_config_set},
-    {.words = "config diff",
-     .summary = "where a node's file, the cluster and the defaults differ",
-     .text = "Shows each setting for which the file of a node does not have the default, or for "
-             "which the cluster has another value. Names, paths and addresses are left out, "
-             "because they belong to one node.",
-     .exits = {EXIT_DEGRADED},
-     .marks = TABLE,
-     .examples = {{"config diff", "all nodes"}, {"config diff --node bj1", "one node"}},
-     .run = run_config_diff},
     {.words = "init",
      .summary = "make the certificates and configurations of a new cluster",
      .text = "Reads a topology file, which describes the nodes, sites and shards that you want. "
              "From it the command makes the bootstrap file, a CA (unless --ca names one), and a "
-             "certificate and a configuration for each node, mail host and operator. The "
+             "certificate and a configuration for each node, each mail host, the operator "
+             "and the console. The "
              "directory must be new or empty, because no file is ever overwritten. The command "
              "starts nothing: copy each directory to its machine and start mailquorumd there.",
      .flags = {"from", "out", "ca"},

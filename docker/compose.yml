@@ -4,9 +4,10 @@
 #   docker/build                                  the images, once
 #   docker-compose -f docker/compose.yml up -d    returns when `docker/ctl status` says OK
 #
-# Ports at 127.0.0.1: 1143 is IMAP, and 2501 and 2502 are the MX of Beijing and of Shanghai. An
-# empty LAB_IMAP, LAB_MX_BEIJING or LAB_MX_SHANGHAI lets Docker choose the port. The users are
-# anna and boris @beijing.example, and chen and dong @shanghai.example. Their password is `secret`.
+# Ports at 127.0.0.1: 7480 is the console, 1143 is IMAP, and 2501 and 2502 are the MX of Beijing and
+# of Shanghai. An empty LAB_CONSOLE, LAB_IMAP, LAB_MX_BEIJING or LAB_MX_SHANGHAI lets Docker choose
+# the port. The users are anna and boris @beijing.example, and chen and dong @shanghai.example.
+# Their password is `secret`.
 #
 # Each site has a network that leads nowhere. It reaches another site only through a link proxy,
 # which docker/link cuts or slows. Inside its own site the name sh1 is the node; in the other sites
@@ -84,6 +85,7 @@ services:
       - conf-mail-beijing:/conf/mail-beijing
       - conf-mail-shanghai:/conf/mail-shanghai
       - conf-operator:/conf/operator
+      - conf-console:/conf/console
       - ca:/conf/ca
 
   # ---- beijing ----
@@ -159,14 +161,18 @@ services:
     depends_on: [mail-beijing, mail-shanghai]
 
   # ---- the one address for clients. It must not start in the mode observe ----
+  # The console listens on loopback here, and HAProxy leads to it.
   front:
     image: mailquorum-lab:${MAILQUORUM_TAG:-local}
-    command: [haproxy, -db, -f, /usr/local/etc/haproxy.cfg]
+    command: [sh, -c, "clusterctl --config /etc/mailquorum/console.conf serve &
+                       exec haproxy -db -f /usr/local/etc/haproxy.cfg"]
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    networks: [outside, beijing, shanghai]
+    networks: [outside, beijing, shanghai, witness]
+    volumes: ["conf-console:/etc/mailquorum:ro"]
     ports:
+      - 127.0.0.1:${LAB_CONSOLE-7480}:7481
       - 127.0.0.1:${LAB_IMAP-1143}:1143
       - 127.0.0.1:${LAB_MX_BEIJING-2501}:2501
       - 127.0.0.1:${LAB_MX_SHANGHAI-2502}:2502
@@ -193,6 +199,7 @@ volumes:
   conf-mail-beijing: {}
   conf-mail-shanghai: {}
   conf-operator: {}
+  conf-console: {}
   data-bj1: {}
   data-bj2: {}
   data-sh1: {}

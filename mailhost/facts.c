@@ -115,8 +115,11 @@ static void on_ended(struct child *c)
             f->probe = (struct facts_probe){.settings_hash = f->settings_hash};
         }
     }
-    if (f->stopping) {
+    bool kept_follows = f->step == FACTS_SPACE && f->config->copies[COPY_PARTNER].store[0] != '\0';
+    if (f->stopping || (f->disks_only && !kept_follows)) {
         f->step = FACTS_IDLE;
+    } else if (f->disks_only) {
+        ask_space(f, FACTS_KEPT_SPACE, f->config->kept_directory);
     } else if (!child_succeeded(c)) {
         log_warn("event=feed.facts_failed step=%d exit=%lld signal=%d timed_out=%d error=\"%s\"",
                  f->step, (long long)c->exit_status, c->signal, c->timed_out, c->error);
@@ -126,7 +129,7 @@ static void on_ended(struct child *c)
         ask(f, FACTS_PATH, DOVEADM_PATH, f->user);
     } else if (f->step == FACTS_PATH) {
         ask_space(f, FACTS_SPACE, f->line);
-    } else if (f->step == FACTS_SPACE && f->config->copies[COPY_PARTNER].store[0] != '\0') {
+    } else if (kept_follows) {
         ask_space(f, FACTS_KEPT_SPACE, f->config->kept_directory);
     } else if ((f->step == FACTS_SPACE || f->step == FACTS_KEPT_SPACE) && !f->keeps &&
                (f->settings.facts.traits & STORE_RETENTION) != 0) {
@@ -152,7 +155,8 @@ void facts_look(struct facts *f, struct roster *roster, uint32_t sweep)
         uv_now(f->loop) < f->looked_ms + FACTS_REST_MS) {
         return;
     }
-    f->looked_ms = uv_now(f->loop);
+    f->looked_ms = f->measured_ms = uv_now(f->loop);
+    f->disks_only = false;
     memset(&f->settings, 0, sizeof(f->settings));
     f->settings.copied = &f->config->copy_namespaces;
     f->settings_hash = HASH_START;
@@ -162,6 +166,16 @@ void facts_look(struct facts *f, struct roster *roster, uint32_t sweep)
     f->child.arg = f;
     roster_each(roster, take_user, &n);
     ask(f, FACTS_SETTINGS, DOVEADM_SETTINGS, NULL);
+}
+
+void facts_tick(struct facts *f)
+{
+    if (f->step == FACTS_IDLE && !f->stopping && f->disks[DISK_OF_MAIL].total_bytes != 0 &&
+        uv_now(f->loop) >= f->measured_ms + FACTS_DISKS_MS) {
+        f->measured_ms = uv_now(f->loop);
+        f->disks_only = true;
+        ask(f, FACTS_SPACE, DOVEADM_SPACE, f->disks[DISK_OF_MAIL].path);
+    }
 }
 
 void facts_stop(struct facts *f)

@@ -1,4 +1,4 @@
-/* What Dovecot of this host is like, for `clusterctl copy check` (proto/store_facts.h). A handle.
+/* What Dovecot of this host is like, for `clusterctl doctor` (proto/store_facts.h). A handle.
  *
  *   facts_look   after each complete sweep, which has named the users. With a partner it rests
  *                for FACTS_REST_MS, because it costs a third of a small store's sweep
@@ -19,6 +19,7 @@
 #include "mailhost/process/child.h"
 
 #define FACTS_REST_MS  5000u
+#define FACTS_DISKS_MS 60000u
 #define FACTS_LINE_MAX 1024u /* what is longer is cut: none of our settings is */
 
 /* The feed sees no key of Dovecot, and so no change of one. So the probe message is repeated. */
@@ -58,7 +59,7 @@ struct facts {
     enum facts_step step;
     struct child child;
     struct dovecot_settings settings; /* being read */
-    uint64_t settings_hash, looked_ms;
+    uint64_t settings_hash, looked_ms, measured_ms;
     struct facts_probe probe;
     struct facts_disk disks[FACTS_DISKS];
     const char *user; /* whose mail shows the volume; borrowed from the roster */
@@ -66,11 +67,14 @@ struct facts {
     size_t line_n;
     uint64_t cpu_us; /* of all looks; the owner clears it */
     bool keeps;      /* KEPT has said yes, and the files have had retention ever since */
+    bool disks_only; /* this look comes from facts_tick() */
     bool stopping;
 };
 
 /* f is zeroed at first, with loop and config set. sweep: the number of the one that has ended. */
 void facts_look(struct facts *f, struct roster *roster, uint32_t sweep);
+/* Measures the disks again after FACTS_DISKS_MS. A forecast cannot wait for a long sweep. */
+void facts_tick(struct facts *f);
 /* The memory stays until the loop has ended. */
 void facts_stop(struct facts *f);
 

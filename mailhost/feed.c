@@ -478,6 +478,7 @@ static void on_tick(void *arg, uint64_t monotonic_ms)
         feed_sweep_now(f);
     }
     feed_copy_tick(f);
+    facts_tick(&f->facts);
     next_stop_step(f);
     run_visits(f);
     if (f->once && f->state == FEED_RUNS) {
@@ -688,9 +689,14 @@ static void on_foreign(struct uplink *u)
 
 static void on_event(struct uplink *u, const Mq__Event *event)
 {
-    if (event->body_case == MQ__EVENT__BODY_TOUCH) {
-        feed_take_hint(u->arg, event->touch->user,
-                       event->touch->removed ? HINT_REMOVED : HINT_TOUCH);
+    struct feed *f = u->arg;
+    if (event->body_case != MQ__EVENT__BODY_TOUCH) {
+        return;
+    }
+    if (event->touch->burst != 0) {
+        probes_burst(&f->probes, event->touch->burst);
+    } else {
+        feed_take_hint(f, event->touch->user, event->touch->removed ? HINT_REMOVED : HINT_TOUCH);
     }
 }
 
@@ -927,6 +933,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     f->budget.percent = config->sweep_cpu;
     roster_init(&f->roster, (uint32_t)config->users_max);
     f->status.revoked = on_revoked;
+    f->status.queues = &f->queues;
     enum status s = feed_copy_open(f, e);
     s = s == OK && f->tls != NULL ? tls_context_revoke(f->tls, &f->homes.revoked, e) : s;
     if (s != OK) {
@@ -971,7 +978,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     must(uv_timer_init(f->loop, &f->sweep_timer) == 0);
     must(uv_timer_init(f->loop, &f->stop_timer) == 0);
     f->sweep_timer.data = f->stop_timer.data = f;
-    feed_status_start(&f->status, &f->world, &f->roster, &f->facts.known);
+    feed_status_start(&f->status, &f->world, &f->roster, &f->facts);
     open_hints(f);
     positions_start(&f->positions, &f->world, &f->roster);
     former_init(&f->former, &f->world, &f->roster, &f->sweep.filter);

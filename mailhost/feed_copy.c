@@ -653,6 +653,8 @@ void feed_copy_start(struct feed *f)
         return;
     }
     f->status.throttle = &f->copiers[COPY_PARTNER].throttle;
+    f->status.probes = &f->probes;
+    f->status.kept_total = &f->gate.kept_total;
     f->status.routes = &f->routes;
     f->status.lease = &f->lease;
     f->status.settings = on_settings;

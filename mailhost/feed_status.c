@@ -55,6 +55,33 @@ static void fill_problems(const struct problems *t, struct problems_box *box, Mq
     out->more_problems = t->more;
 }
 
+struct host_box {
+    Mq__StoreFacts facts;
+    Mq__HostProbe probe;
+    Mq__HostDisk disks[FACTS_DISKS];
+    Mq__HostQueue queue;
+};
+
+static void fill_host(const struct feed_status *s, struct host_box *box, Mq__FeedStatus *out)
+{
+    const struct feed_config *c = s->world->config;
+    bool known = s->facts->known.version != 0;
+    for (unsigned i = 0; i < FACTS_DISKS; i++) {
+        mq__host_disk__init(&box->disks[i]);
+        box->disks[i].free_bytes = s->facts->disks[i].free_bytes;
+        box->disks[i].total_bytes = s->facts->disks[i].total_bytes;
+        box->disks[i].reserve_bytes = c->reserve_bytes;
+    }
+    store_facts_encode(&s->facts->known, &box->facts);
+    out->facts = known ? &box->facts : NULL;
+    out->mail_disk = known ? &box->disks[DISK_OF_MAIL] : NULL;
+    out->kept_disk = known ? &box->disks[DISK_OF_KEPT] : NULL;
+    out->probe = s->probes != NULL && probes_encode(s->probes, &box->probe) ? &box->probe : NULL;
+    out->queue = queue_set_count(s->queues, &box->queue) ? &box->queue : NULL;
+    out->kept_total = s->kept_total != NULL ? *s->kept_total : 0;
+    out->scrub_interval_ms = c->scrub_interval_ms;
+}
+
 static enum status submit(struct feed_status *s, struct call *call, bool last)
 {
     const struct visit_world *w = s->world;
@@ -64,7 +91,7 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
                      .copier_ms = clock_monotonic_ms(&clock_system)};
     Mq__CopyLag *lags[COPIES];
     struct problems_box box;
-    Mq__StoreFacts facts;
+    struct host_box host;
     static char version[] = FEED_VERSION;
     Mq__FeedStatus m = MQ__FEED_STATUS__INIT;
     n.scrubbed_ms = s->sweep_end_ms;
@@ -96,8 +123,7 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.can_fence = s->lease != NULL && lease_can_fence(s->lease);
     m.can_route = s->routes != NULL && routes_ready(s->routes);
     m.inboxes_replaced = n.inboxes_replaced;
-    store_facts_encode(s->facts, &facts);
-    m.facts = s->facts->version != 0 ? &facts : NULL;
+    fill_host(s, &host, &m);
     fill_problems(w->problems, &box, &m);
     return call_start(call, w->uplink, &m.base);
 }
@@ -146,7 +172,7 @@ static void on_timer(uv_timer_t *t)
 }
 
 void feed_status_start(struct feed_status *s, const struct visit_world *world,
-                       struct roster *roster, const struct store_facts *facts)
+                       struct roster *roster, const struct facts *facts)
 {
     s->world = world;
     s->roster = roster;

@@ -4,8 +4,11 @@
 #ifndef MQ_MAILHOST_FEED_STATUS_H
 #define MQ_MAILHOST_FEED_STATUS_H
 
+#include "mailhost/facts.h"
 #include "mailhost/lease/lease.h"
 #include "mailhost/mailbox/visit.h"
+#include "mailhost/probe.h"
+#include "mailhost/queue/queue_set.h"
 #include "mailhost/routes.h"
 #include "proto/store_facts.h"
 
@@ -16,8 +19,11 @@
 struct feed_status {
     const struct visit_world *world; /* borrowed, as the next two */
     struct roster *roster;
-    const struct store_facts *facts; /* version 0: not known */
-    const struct throttle *throttle; /* of the partner. NULL, as the next three: no copying */
+    const struct facts *facts;
+    const struct queue_set *queues;  /* borrowed; the owner sets it, and the next ones */
+    const struct throttle *throttle; /* of the partner. NULL, as the next five: no copying */
+    const struct probes *probes;
+    const uint64_t *kept_total;
     const struct routes *routes;
     const struct lease *lease;
     void (*settings)(void *arg, const Mq__FeedAnswer *a); /* arg is that of the world */
@@ -33,7 +39,7 @@ struct feed_status {
 
 /* s is zeroed, with interval_ms set. */
 void feed_status_start(struct feed_status *s, const struct visit_world *world,
-                       struct roster *roster, const struct store_facts *facts);
+                       struct roster *roster, const struct facts *facts);
 /* Nothing more is sent by itself. The memory stays until the loop has ended. */
 void feed_status_close(struct feed_status *s);
 /* A look at all mailboxes has ended completely. */

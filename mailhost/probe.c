@@ -39,11 +39,9 @@ static bool fail(struct probe *p, enum problem_cause step, bool refused, const c
     return false;
 }
 
-/* command: with the tag "p". *out_found: a search (RFC 4731) has counted a message. */
-static bool imap(struct talk *k, const char *command, bool *out_found)
+/* *out_found: a search (RFC 4731) has counted a message. */
+static bool imap_answer(struct talk *k, uint64_t until_ms, bool *out_found)
 {
-    uint64_t until_ms = talk_deadline_ms() + (strncmp(command, "p LOGIN", 7) == 0 ? PENALTY_MS : 0);
-    talk_send(k, command);
     while (talk_read_line(k, until_ms) && !begins(k, "p ") && !begins(k, "* BYE")) {
         const char *count = begins(k, "* ESEARCH") ? strstr(k->line, " COUNT ") : NULL;
         if (count != NULL && out_found != NULL) {
@@ -53,6 +51,18 @@ static bool imap(struct talk *k, const char *command, bool *out_found)
     return begins(k, "p OK");
 }
 
+/* command: with the tag "p". */
+static bool imap(struct talk *k, const char *command, bool *out_found)
+{
+    talk_send(k, command);
+    return imap_answer(k, talk_deadline_ms(), out_found);
+}
+
+static bool imap_greets(struct talk *k)
+{
+    return talk_read_line(k, talk_deadline_ms()) && begins(k, "* OK");
+}
+
 /* These codes (RFC 5530) are about the account. Any other answer is a fault of the host. */
 static bool is_refusal(const struct talk *k)
 {
@@ -60,28 +70,35 @@ static bool is_refusal(const struct talk *k)
            begins(k, "p NO [CONTACTADMIN") || begins(k, "p NO [PRIVACYREQUIRED");
 }
 
-/* Dovecot takes a connection from its own address for a secure one. */
-static bool logs_in(struct probe *p, struct talk *k)
+static bool make_login(struct probe *p, char command[COMMAND_SIZE])
 {
     const struct feed_config *c = p->owner->config;
-    char command[COMMAND_SIZE];
     uint8_t *password;
     size_t size;
-    if (p == &p->owner->partner &&
-        !(imap(k, "p STARTTLS\r\n", NULL) && talk_start_tls(k, c->route_ca, p->host->name))) {
-        return fail(p, CAUSE_LOGIN, false, k->line);
-    }
     if (disk_read_file(&disk_posix, c->probe_password_file, &password, &size) != OK) {
         return fail(p, CAUSE_LOGIN, true, "the feed cannot read [probe] password_file");
     }
     size = strcspn((char *)password, "\r\n");
-    bool fits = snprintf(command, sizeof(command), "p LOGIN %s {%zu+}\r\n%.*s\r\n", c->probe_user,
-                         size, (int)size, (char *)password) < (int)sizeof(command);
+    bool fits = snprintf(command, COMMAND_SIZE, "p LOGIN %s {%zu+}\r\n%.*s\r\n", c->probe_user,
+                         size, (int)size, (char *)password) < (int)COMMAND_SIZE;
     free(password);
-    if (!fits) {
-        return fail(p, CAUSE_LOGIN, true, "the password is too long");
+    return fits || fail(p, CAUSE_LOGIN, true, "the password is too long");
+}
+
+/* Dovecot takes a connection from its own address for a secure one. */
+static bool logs_in(struct probe *p, struct talk *k)
+{
+    char command[COMMAND_SIZE];
+    if (p == &p->owner->partner &&
+        !(imap(k, "p STARTTLS\r\n", NULL) &&
+          talk_start_tls(k, p->owner->config->route_ca, p->host->name))) {
+        return fail(p, CAUSE_LOGIN, false, k->line);
     }
-    return imap(k, command, NULL) ||
+    if (!make_login(p, command)) {
+        return false;
+    }
+    talk_send(k, command);
+    return imap_answer(k, talk_deadline_ms() + PENALTY_MS, NULL) ||
            fail(p, CAUSE_LOGIN, is_refusal(k), k->line + (begins(k, "p ") ? 2 : 0));
 }
 
@@ -120,8 +137,11 @@ static bool finds_and_deletes(struct probe *p, struct talk *k)
 
 static void try_smtp(struct probe *p)
 {
+    uint64_t began_us = clock_monotonic_us();
     struct talk k = dial(p, (unsigned)p->owner->config->probe_smtp_port);
+    p->running.smtp_tried = true;
     if (talk_smtp(&k, "") == 2) {
+        p->running.smtp_us = clock_monotonic_us() - began_us;
         (void)talk_smtp(&k, "QUIT\r\n");
     } else {
         text_format(p->running.smtp_answer, sizeof(p->running.smtp_answer), "%s", k.line);
@@ -129,23 +149,64 @@ static void try_smtp(struct probe *p)
     talk_close(&k);
 }
 
+/* All logins of a round are sent before the first answer is read. */
+static unsigned try_round(struct probe *p, const char *login)
+{
+    struct talk talks[PROBE_BURST_SESSIONS], *end = talks + PROBE_BURST_SESSIONS;
+    uint64_t until_ms = talk_deadline_ms();
+    unsigned passed = 0;
+    for (struct talk *k = talks; k < end; k++) {
+        *k = dial(p, TALK_IMAP_PORT);
+    }
+    for (struct talk *k = talks; k < end && imap_greets(k); k++) {
+        talk_send(k, login);
+    }
+    for (struct talk *k = talks; k < end; k++) {
+        if (imap_answer(k, until_ms, NULL)) {
+            passed++;
+            (void)imap(k, "p LOGOUT\r\n", NULL);
+        }
+        talk_close(k);
+    }
+    return passed;
+}
+
+/* A burst of wrong passwords would make Dovecot delay the logins from this address. */
+static void try_burst(struct probe *p)
+{
+    char login[COMMAND_SIZE];
+    struct probe_burst *b = &p->bursting;
+    uint64_t began_us = clock_monotonic_us();
+    bool may = p->running.end == PROBE_PASSED && make_login(p, login);
+    for (unsigned i = 0; may && i < PROBE_BURST_ROUNDS && b->passed == i * PROBE_BURST_SESSIONS;
+         i++) {
+        b->passed += try_round(p, login);
+    }
+    b->took_us = clock_monotonic_us() - began_us;
+}
+
 static void run_probe(uv_work_t *w)
 {
     struct probe *p = container_of(w, struct probe, work);
     const struct feed_config *c = p->owner->config;
     bool has_user = c->probe_user[0] != '\0';
+    uint64_t began_us = clock_monotonic_us();
     struct talk k = dial(p, TALK_IMAP_PORT);
     p->running = (struct probe_outcome){.end = PROBE_PASSED};
-    if (!talk_read_line(&k, talk_deadline_ms()) || !begins(&k, "* OK")) {
+    if (!imap_greets(&k)) {
         fail(p, CAUSE_NONE, false, k.line);
     } else if (!has_user || (logs_in(p, &k) && delivers(p) && finds_and_deletes(p, &k))) {
         (void)imap(&k, "p LOGOUT\r\n", NULL);
     }
     talk_close(&k);
+    p->running.took_us = clock_monotonic_us() - began_us;
     /* A Postfix that hangs must not delay the news that Dovecot fails, or is well again. */
     bool is_news = p->running.end == PROBE_FAILED || p->last.end == PROBE_FAILED;
     if (has_user && c->postfix && c->probe_smtp_port != 0 && !is_news) {
         try_smtp(p);
+    }
+    if (has_user && p->bursting.number != 0) {
+        try_burst(p);
     }
 }
 
@@ -158,6 +219,7 @@ static void on_probed(uv_work_t *w, int status)
     (void)status;
     p->runs = false;
     p->last = p->running;
+    p->burst = p->bursting.number != 0 ? p->bursting : p->burst;
     p->failures = p->last.end == PROBE_FAILED ? p->failures + 1 : 0;
     p->has_passed |= p->failures == 0;
     p->smtp_failures = p->last.smtp_answer[0] != '\0' ? p->smtp_failures + 1 : 0;
@@ -170,9 +232,11 @@ static void on_probed(uv_work_t *w, int status)
 /* store: that of the host, or NULL for no probe. */
 static void start(struct probes *all, struct probe *p, const char *store)
 {
-    if (p->runs || all->canceled || uv_now(all->loop) < p->next_ms) {
+    bool bursts = p == &all->own && all->burst != p->burst.number;
+    if (p->runs || all->canceled || (uv_now(all->loop) < p->next_ms && !bursts)) {
         return;
     }
+    p->bursting = (struct probe_burst){.number = bursts ? all->burst : 0};
     p->owner = all;
     p->host = store != NULL ? feed_config_route(all->config, store) : NULL;
     if (p->host == NULL) {
@@ -225,6 +289,28 @@ void probes_tick(struct probes *p, bool fenced)
     set_problem(p, PROBLEM_PROBE_USER, own->end == PROBE_REFUSED,
                 (struct problem_facts){.names = {own->answer}});
     say_partner(p);
+}
+
+void probes_burst(struct probes *p, uint64_t number)
+{
+    p->burst = number;
+}
+
+bool probes_encode(const struct probes *p, Mq__HostProbe *out_m)
+{
+    const struct probe_outcome *last = &p->own.last;
+    mq__host_probe__init(out_m);
+    out_m->has_user = p->config->probe_user[0] != '\0';
+    out_m->passed = last->end == PROBE_PASSED;
+    out_m->took_us = last->took_us;
+    out_m->smtp_tried = last->smtp_tried;
+    out_m->smtp_passed = last->smtp_tried && last->smtp_answer[0] == '\0';
+    out_m->smtp_us = last->smtp_us;
+    out_m->burst = p->own.burst.number;
+    out_m->logins = PROBE_BURST_ROUNDS * PROBE_BURST_SESSIONS;
+    out_m->logins_passed = p->own.burst.passed;
+    out_m->logins_us = p->own.burst.took_us;
+    return last->end != PROBE_UNTRIED;
 }
 
 void probes_stop(struct probes *p)

@@ -7,6 +7,8 @@
  * probed, too; the password goes there only over verified TLS. The map leaves the probe user out,
  * so each host serves this user itself. A probe deletes only messages that have its own header.
  *
+ * `clusterctl incident close` asks for a burst of logins. It follows the next probe of this host.
+ *
  * A refused password or recipient is a mistake of the set-up, and no fault of the host. */
 #ifndef MQ_MAILHOST_PROBE_H
 #define MQ_MAILHOST_PROBE_H
@@ -21,12 +23,23 @@
 #define PROBE_AGAIN_MS 2000u  /* instead, after a failure */
 #define PROBE_SLOW_MS  60000u /* instead, for the partner, and after a refusal */
 #define PROBE_FAILURES 2u     /* in a row are a problem; one may be a reload */
+/* Dovecot lets a user have 10 sessions from one address, and those of the last round may linger. */
+#define PROBE_BURST_SESSIONS 5u
+#define PROBE_BURST_ROUNDS   10u
 
 struct probe_outcome {
     enum { PROBE_UNTRIED, PROBE_PASSED, PROBE_REFUSED, PROBE_FAILED } end; /* of Dovecot's steps */
     enum problem_cause step; /* that has failed; CAUSE_NONE: the greeting */
     char answer[PROBLEM_NAME_SIZE];
     char smtp_answer[PROBLEM_NAME_SIZE]; /* empty: no fault */
+    bool smtp_tried;
+    uint64_t took_us, smtp_us;
+};
+
+struct probe_burst {
+    uint64_t number; /* Touch.burst; 0: none */
+    unsigned passed; /* logins */
+    uint64_t took_us;
 };
 
 struct probe { /* of one host */
@@ -34,6 +47,7 @@ struct probe { /* of one host */
     uv_work_t work;
     const struct route_host *host;
     struct probe_outcome running, last; /* a thread has `running` while `runs` is true */
+    struct probe_burst bursting, burst; /* as these two */
     bool runs, has_passed;
     unsigned failures, smtp_failures;
     uint64_t next_ms;
@@ -46,11 +60,15 @@ struct probes {
     struct problems *problems;
 
     struct probe own, partner;
+    uint64_t burst; /* that was asked for last */
     atomic_bool canceled;
 };
 
 /* To be called often. fenced: this host must not serve now, so a failure is no news. */
 void probes_tick(struct probes *p, bool fenced);
+void probes_burst(struct probes *p, uint64_t number);
+/* The last probe of this host. false: there is none. */
+bool probes_encode(const struct probes *p, Mq__HostProbe *out_m);
 /* The memory stays until the loop has run out. */
 void probes_stop(struct probes *p);
 

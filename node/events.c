@@ -74,3 +74,15 @@ bool events_crowded(const struct events *e, const char *id, const char *object)
     }
     return n >= EVENTS_OWN_MAX && events_told(e, id, object);
 }
+
+void event_encode(const struct event *e, Mq__EventView *out_m)
+{
+    mq__event_view__init(out_m);
+    out_m->sequence = e->sequence;
+    out_m->unix_ms = e->unix_ms;
+    out_m->id = (char *)(uintptr_t)e->id;
+    out_m->severity = (uint32_t)e->severity;
+    out_m->object = (char *)(uintptr_t)e->object;
+    out_m->key = (char *)(uintptr_t)e->key;
+    out_m->text = (char *)(uintptr_t)e->text;
+}

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 #include "base/identity.h"
+#include "proto/api.pb-c.h"
 
 #define EVENTS_MAX     1024u
 #define EVENTS_OWN_MAX 256u
@@ -45,5 +46,7 @@ bool events_crowded(const struct events *e, const char *id, const char *object);
 const struct event *events_after(const struct events *e, uint64_t after);
 /* Some above `after` are gone. */
 bool events_lost(const struct events *e, uint64_t after);
+/* out_m borrows from e. */
+void event_encode(const struct event *e, Mq__EventView *out_m);
 
 #endif

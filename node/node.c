@@ -216,6 +216,8 @@ static void on_tick(void *arg, uint64_t now_ms)
     notifier_tick(&n->notifier, &n->admin, now_ms);
     service_tick(&n->service, now_ms);
     admin_tick(&n->admin, now_ms);
+    status_view_tick(&n->admin, now_ms);
+    journal_tick(&n->journal, &n->service, now_ms);
     event_watch_tick(&n->event_watch, &n->admin, now_ms);
     cluster_config_tick(&n->cluster_config, now_ms);
     operation_watch_tick(&n->operation_watch, &n->admin, now_ms);

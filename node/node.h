@@ -5,6 +5,7 @@
 
 #include "base/version.h"
 #include "node/admin/admin.h"
+#include "node/admin/journal.h"
 #include "node/admin/notifier.h"
 #include "node/admin/steward.h"
 #include "node/data/layout_watch.h"
@@ -57,6 +58,7 @@ struct node {
     struct shards shards;
     struct service service;
     struct admin admin;
+    struct journal journal;
     struct cluster_config cluster_config;
     struct operation_watch operation_watch;
     uint64_t drain_until_ms;

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "proto/journal.h"
+
 enum party { HOST = 1, VIEWER = 2, OPERATOR = 4, ADMIN = 8, NODE = 16 };
 #define READERS   (VIEWER | OPERATOR | ADMIN | NODE)
 #define OPERATORS (OPERATOR | ADMIN | NODE)
@@ -220,7 +222,8 @@ static unsigned query_parties(const Mq__Query *q)
         case MQ__QUERY__BODY_DIGEST: /* it reads all that the disk holds */
             return q->digest->recompute || q->digest->repair ? OPERATORS : READERS;
         case MQ__QUERY__BODY_DICT:
-            return ADMINS;
+            return strcmp(q->dict->namespace_, JOURNAL) == 0 && q->dict->user[0] == '\0' ? READERS
+                                                                                         : ADMINS;
         case MQ__QUERY__BODY__NOT_SET:
         case _MQ__QUERY__BODY__CASE_IS_INT_SIZE:
             break;
@@ -264,6 +267,7 @@ static unsigned admin_parties(const Mq__Admin *m)
         case MQ__ADMIN__BODY_EVENTS:
         case MQ__ADMIN__BODY_CONFIG:
         case MQ__ADMIN__BODY_OPERATIONS:
+        case MQ__ADMIN__BODY_DOCTOR:
             return READERS;
         case MQ__ADMIN__BODY_SWITCHOVER:
             return m->switchover->apply ? OPERATORS : READERS;

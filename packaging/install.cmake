@@ -13,13 +13,16 @@ else()
 endif()
 
 foreach(unit mailquorumd.service mailquorumd-backup.service mailquorumd-backup.timer
-             mailfeed.service mailfeed-helper.socket mailfeed-helper@.service mailguard.service)
+             mailfeed.service mailfeed-helper.socket mailfeed-helper@.service mailguard.service
+             mailquorum-console.service mailquorum-doctor.service mailquorum-doctor.timer)
   configure_file(packaging/systemd/${unit}.in ${PROJECT_BINARY_DIR}/packaging/${unit} @ONLY)
   install(FILES ${PROJECT_BINARY_DIR}/packaging/${unit} DESTINATION lib/systemd/system)
 endforeach()
 configure_file(packaging/systemd/dovecot-mailguard.conf.in ${PROJECT_BINARY_DIR}/packaging/mailguard.conf @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/packaging/mailguard.conf DESTINATION lib/systemd/system/dovecot.service.d)
-install(FILES packaging/sysusers.d/mailquorum.conf packaging/sysusers.d/mailfeed.conf DESTINATION lib/sysusers.d)
+install(FILES packaging/sysusers.d/mailquorum.conf packaging/sysusers.d/mailfeed.conf
+              packaging/sysusers.d/mailquorum-console.conf DESTINATION lib/sysusers.d)
+install(DIRECTORY packaging/prometheus/ DESTINATION ${CMAKE_INSTALL_DATADIR}/mailquorum)
 install(FILES packaging/tmpfiles.d/mailquorum.conf DESTINATION lib/tmpfiles.d)
 
 # An example is what the program itself prints: it cannot be out of date.

@@ -129,3 +129,13 @@ struct copy_lag mail_sums_lag(const Mq__StatusView *v, const char *store)
     }
     return all;
 }
+
+struct mail_sum mail_sums_store(const struct mail_sums *sums, const char *store)
+{
+    for (unsigned i = 0; i < sums->stores_n; i++) {
+        if (strcmp(sums->stores[i].store, store) == 0) {
+            return sums->stores[i];
+        }
+    }
+    return (struct mail_sum){.site = "", .store = ""};
+}

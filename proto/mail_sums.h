@@ -28,6 +28,8 @@ struct mail_sums {
     struct mail_sum stores[MAIL_SUMS_MAX]; /* only those with mailboxes */
 };
 void mail_sums_read(const Mq__StatusView *v, struct mail_sums *out_sums);
+/* All zero for a store without mailboxes. */
+struct mail_sum mail_sums_store(const struct mail_sums *sums, const char *store);
 
 /* How fast the feeds of a site, or of one of its stores, say that they send. */
 struct copy_rate {

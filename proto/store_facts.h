@@ -1,6 +1,6 @@
 /* What the other site must know of a mail store before one copies its mail to the other: the feed
- * sends it with its status, and `clusterctl copy check` compares two of them. No password, no key
- * and no list of users is in it. Pure. */
+ * sends it with its status, and `clusterctl doctor stores` compares two of them. No password, no
+ * key and no list of users is in it. Pure. */
 #ifndef MQ_PROTO_STORE_FACTS_H
 #define MQ_PROTO_STORE_FACTS_H
 

@@ -1,10 +1,15 @@
-/* A TLS client for a server that is no part of the cluster, such as a Dovecot. It works on the
- * caller's socket, which does not block. BUSY means: wait for input, and call again. */
+/* TLS with programs that are no part of the cluster.
+ *
+ * The client is for a server such as Dovecot. It works on the caller's socket, which does not
+ * block. BUSY means: wait for input, and call again. The server is for browsers and Prometheus. */
 #ifndef MQ_PROTO_TLS_FOREIGN_H
 #define MQ_PROTO_TLS_FOREIGN_H
 
-#include "base/status.h"
+#include <stdbool.h>
 
+#include "base/error.h"
+
+struct ssl_ctx_st;
 struct ssl_st;
 
 /* The server's certificate must have this name, and come from a CA in ca_file (PEM). NULL: that
@@ -17,5 +22,15 @@ enum status tls_foreign_connect(struct ssl_st *t, const char **out_why);
 enum status tls_foreign_read(struct ssl_st *t, char *out_byte);
 /* For a text that the kernel takes at once. A failure shows at the next read. */
 void tls_foreign_write(struct ssl_st *t, const char *text);
+
+/* Reads PEM files. client_ca: empty, or the CA whose certificates clients may show. Fails with TLS,
+ * or as tls_key_open(). */
+enum status tls_foreign_server_new(const char *certificate, const char *key, const char *client_ca,
+                                   struct ssl_ctx_st **out_server, struct error *e);
+void tls_foreign_server_free(struct ssl_ctx_st *server);
+/* For one connection; NULL without memory. */
+struct ssl_st *tls_foreign_accept(struct ssl_ctx_st *server);
+/* Has the client shown a certificate of client_ca? */
+bool tls_foreign_is_certified(const struct ssl_st *t);
 
 #endif

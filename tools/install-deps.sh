@@ -22,14 +22,16 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 
 # "a|b": any of them will do, the first is installed.
 BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-compiler libuv1-dev
-       liblz4-1 liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev)
+       liblz4-1 liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev
+       libevent-dev libspf2-dev)
 TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs systemd groff-base zsh
       mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8)
 PACKAGE=(build-essential debhelper po-debconf)
 DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd dovecot-pop3d postfix haproxy python3 iproute2 jq
       openssl procps)
 SERVERS=(dovecot-sieve dovecot-managesieved dovecot-submissiond dovecot-sqlite dovecot-ldap
-         slapd isync) # of the system tests
+         slapd isync prometheus chromium chromium-driver python3-selenium fonts-inter
+         dnsmasq-base faketime) # of the system tests
 
 POLICY=/usr/sbin/policy-rc.d
 SAVED=/usr/sbin/policy-rc.d.before-mailquorum
@@ -279,7 +281,7 @@ switch_off() {
 
 install_packages() {
     local absent server
-    absent=$(missing_of dovecot-core postfix slapd haproxy)
+    absent=$(missing_of dovecot-core postfix slapd haproxy prometheus)
     say "installing: $*"
     if [[ $absent == *postfix* && " $* " == *' postfix '* ]]; then
         debconf-set-selections <<<'postfix postfix/main_mailer_type select No configuration'

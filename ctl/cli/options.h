@@ -39,7 +39,7 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     const char *from, *out, *ca, *to, *user, *priority, *role, *name, *prefix, *site, *store;
     const char *old_host, *address, *log_key, *durability, *keep;
     uint64_t for_ms;
-    bool no_wait, moved;
+    bool no_wait, moved, accept, event;
     const char *folder, *good;
     struct option_list sans;
     const char *since; /* a change number, or a moment */

@@ -55,8 +55,9 @@ struct ctl {
     struct call_answer answer; /* of the last call; the screen names it as its source */
     Mq__QueryResult *layout_result; /* once asked for */
     struct cluster_view *view;      /* of the last status_fetch */
-    char doing[256];                /* put before a refusal: "user li", "mailbox INBOX of li" */
-    const char *hint;               /* said after a CONFLICT; NULL = nothing */
+    bool keeps_view;  /* status_fetch does not ask again: several screens show one view */
+    char doing[256];  /* put before a refusal: "user li", "mailbox INBOX of li" */
+    const char *hint; /* said after a CONFLICT; NULL = nothing */
     struct screen screen;
     struct error error;
     enum exit_code error_code; /* EXIT_USAGE or EXIT_CONFIG; 0: the status decides */

@@ -21,6 +21,19 @@ static const struct setting rows[] = {
                    "certificate that clusterctl uses"),
     SETTING_STRING("tls", "key", struct ctl_config, key, "",
                    "key of this certificate, readable by its owner only"),
+    SETTING_STRING("serve", "listen", struct ctl_config, serve.listen, "127.0.0.1:7480",
+                   "address of clusterctl serve. Any other than loopback needs the next two, and "
+                   "one of the last two"),
+    SETTING_STRING("serve", "certificate", struct ctl_config, serve.certificate, "",
+                   "certificate for HTTPS, with its chain"),
+    SETTING_STRING("serve", "key", struct ctl_config, serve.key, "",
+                   "key of this certificate, readable by its owner only"),
+    SETTING_STRING("serve", "password_file", struct ctl_config, serve.password_file, "",
+                   "file with the password of all clients, of at least 16 characters, and readable "
+                   "by its owner only"),
+    SETTING_STRING(
+        "serve", "client_ca", struct ctl_config, serve.client_ca, "",
+        "a client with a certificate of this CA needs no password; not the cluster's CA"),
 };
 
 /* What clusterctl takes from mailquorumd.conf. The node judges the other lines. */

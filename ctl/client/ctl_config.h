@@ -19,6 +19,10 @@ struct ctl_config {
     struct setting_list nodes;         /* NAME@HOST:PORT */
     char socket[108];                  /* of a node on this machine; empty = none */
     char log_key[512], bootstrap[512]; /* only from the file of a node; empty = none */
+    struct serve_config {              /* a text is empty if the file has none */
+        char listen[128];
+        char certificate[512], key[512], password_file[512], client_ca[512];
+    } serve;
 };
 
 /* Fails with INVALID, or with the error of reading the file (NOT_FOUND, PERMISSION). */

@@ -49,6 +49,8 @@ static bool advance(struct pages *p)
         case MQ__QUERY__BODY_MAILBOXES:
             return r->n_mailboxes > 0 &&
                    after_key(p, r->mailboxes[r->n_mailboxes - 1]->guid, &q->mailboxes->after);
+        case MQ__QUERY__BODY_DICT:
+            return r->n_dict > 0 && after_key(p, r->dict[r->n_dict - 1]->key, &q->dict->after);
         case MQ__QUERY__BODY_USERS:
             return r->n_users > 0 &&
                    after_name(p, r->users[r->n_users - 1]->name, &q->users->after);

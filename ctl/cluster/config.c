@@ -1,5 +1,4 @@
-/* clusterctl config get, set, diff: the settings of the whole cluster, which the directory holds,
- * and the values that each node runs with.
+/* clusterctl config get and set: the settings of the whole cluster, which the directory holds.
  *
  * The value "default" takes the setting away: each node's file counts again. */
 #include "ctl/cluster/config.h"
@@ -11,7 +10,6 @@
 #include "base/cluster_settings.h"
 #include "base/setting_text.h"
 #include "base/text.h"
-#include "ctl/client/fleet.h"
 #include "ctl/cli/moment.h"
 
 /* ---- reading ---- */
@@ -36,6 +34,25 @@ static const Mq__Setting *setting_of(const Mq__Settings *all, const char *key)
         }
     }
     return NULL;
+}
+
+enum status config_values(struct ctl *c, struct cluster_settings *out_s)
+{
+    Mq__QueryResult *result;
+    struct error e;
+    memset(out_s, 0, sizeof(*out_s));
+    enum status s = settings_fetch(c, &result);
+    for (size_t i = 0; s == OK && i < result->settings->n_settings; i++) {
+        const Mq__Setting *set = result->settings->settings[i];
+        const struct cluster_setting *row = cluster_setting_find(set->key, &e);
+        if (row != NULL) {
+            (void)cluster_setting_check(row, set->value, out_s, &e); /* the nodes have checked it */
+        }
+    }
+    if (s == OK) {
+        mq__query_result__free_unpacked(result, NULL);
+    }
+    return s;
 }
 
 /* ---- get ---- */
@@ -237,71 +254,4 @@ enum status run_pause(struct ctl *c)
 enum status run_resume(struct ctl *c)
 {
     return set_paused(c, "");
-}
-
-/* ---- diff ---- */
-
-static const struct column diff_columns[] = {{"KEY", "key", AS_IS},
-                                             {"NODE", "node", AS_IS},
-                                             {"FILE", "file", AS_IS},
-                                             {"DEFAULT", "default", AS_IS},
-                                             {"CLUSTER", "cluster", OR_DASH},
-                                             {"RUNNING", "running", AS_IS},
-                                             {0}};
-
-static json_t *diff_json(const char *node, const Mq__ConfigRow *row)
-{
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "key", json_text(row->key), "node",
-                     json_text(node), "file", json_text(row->file), "default",
-                     json_text(row->fallback), "cluster", json_text_or_null(row->cluster),
-                     "running", json_text(row->running));
-}
-
-/* Worth a row: the file does not say the default, or the cluster says otherwise than the file. */
-static bool differs(const Mq__ConfigRow *row)
-{
-    return !row->own && (strcmp(row->file, row->fallback) != 0 || row->cluster[0] != '\0' ||
-                         strcmp(row->running, row->file) != 0);
-}
-
-static void diff_node(struct ctl *c, struct fleet_node *n, struct screen *s)
-{
-    Mq__AdminConfig config = MQ__ADMIN_CONFIG__INIT;
-    Mq__Admin admin = ADMIN_OF(CONFIG, config, &config);
-    Mq__AdminResult *result;
-    if (fleet_ask(c, n, &admin, &result) != OK) {
-        return;
-    }
-    const Mq__ConfigView *v = result->config;
-    for (size_t i = 0; v != NULL && i < v->n_rows; i++) {
-        if (differs(v->rows[i])) {
-            screen_row(s, diff_json(v->node, v->rows[i]));
-        }
-    }
-    if (v != NULL && v->text[0] != '\0') {
-        screen_message(s, "SETTING_NOT_TAKEN", SEVERITY_YELLOW, v->node, v->text,
-                       "upgrade this node, or choose a value that all releases know");
-        s->severity = SEVERITY_YELLOW;
-    }
-    mq__admin_result__free_unpacked(result, NULL);
-}
-
-enum status run_config_diff(struct ctl *c)
-{
-    struct fleet *f;
-    if (fleet_open(c, &f) != OK) {
-        return c->error.status;
-    }
-    struct screen *s = ctl_screen(c, "config_diff");
-    screen_table(s, "rows", diff_columns);
-    for (unsigned i = 0; i < f->n; i++) {
-        diff_node(c, &f->nodes[i], s);
-    }
-    fleet_source(c, f, s);
-    s->code = fleet_judge(f, s);
-    if (s->rows_n == 0 && s->code != EXIT_UNREACHABLE) {
-        screen_summary(s, "every node that answers runs with the defaults");
-    }
-    fleet_close(f);
-    return OK;
 }

@@ -19,4 +19,8 @@ void config_plan(struct plan *p, const struct config_change *w);
 /* The cluster refuses it if any setting has changed since config_read(). */
 enum status config_write(struct ctl *c, const struct config_change *w);
 
+struct cluster_settings;
+/* All settings of the cluster. Those that are not set are zero. */
+enum status config_values(struct ctl *c, struct cluster_settings *out_s);
+
 #endif

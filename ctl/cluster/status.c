@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "ctl/client/round.h"
+#include "ctl/model/metrics.h"
 #include "ctl/model/rpo.h"
 #include "proto/record_age.h"
 #include "proto/words.h"
@@ -87,6 +88,9 @@ static struct cluster_view *ask_round(struct ctl *c, int explain, struct call_an
 enum status status_fetch(struct ctl *c, int explain)
 {
     struct error e = {0};
+    if (c->keeps_view) {
+        return OK;
+    }
     cluster_view_free(c->view);
     c->view = ask_round(c, explain, &c->answer, &e);
     if (c->view == NULL && !c->arguments.options.local && caller_pass_witnesses(c->caller)) {
@@ -415,6 +419,7 @@ static void summary_show(const struct cluster_view *v, struct screen *s)
     s->severity = status_severity(verdict->summary_severity);
     s->verdict = true;
     screen_summary(s, "%s", verdict->summary);
+    screen_set(s, "headline", json_text(verdict->summary));
 }
 
 static void show_long(const struct cluster_view *v, struct screen *s)
@@ -517,5 +522,18 @@ enum status status_once(struct ctl *c, enum exit_code *out_cluster)
     screen_set(s, "cluster_severity", json_text(severity_name(cluster)));
     s->code = status_exit_code(v, s->severity);
     *out_cluster = status_exit_code(v, cluster);
+    return OK;
+}
+
+enum status run_metrics(struct ctl *c)
+{
+    if (status_fetch(c, STATUS_EXPLAIN_NOTHING) != OK) {
+        return c->error.status;
+    }
+    struct screen *s = status_screen(c, "metrics");
+    s->summary[0] = '\0'; /* Prometheus reads nothing but metrics */
+    s->severity = status_severity(c->view->said->verdict->summary_severity);
+    s->verbatim = true;
+    metrics_show(c->view, s);
     return OK;
 }

@@ -1,7 +1,7 @@
-/* The commands about two or three mail stores. clusterctl copy check compares what their feeds say
- * of their Dovecots (ctl/model/copy_check.h). copy pair and copy off change the setting copy.to,
- * which the feeds get with the answer to their status. */
-#include "ctl/model/copy_check.h"
+/* The commands about two or three mail stores. copy pair compares what their feeds say of their
+ * Dovecots (ctl/model/copy_check.h), as the doctor does. copy pair and copy off change the setting
+ * copy.to, which the feeds get with the answer to their status. */
+#include "ctl/mail/copy.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -13,6 +13,7 @@
 #include "ctl/mail/home.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/store.h"
+#include "ctl/model/copy_check.h"
 #include "proto/mail_sums.h"
 #include "proto/record_age.h"
 
@@ -129,8 +130,8 @@ static const Mq__FeedStatus *bound_elsewhere(const struct pair *p)
     return NULL;
 }
 
-/* changes: the command will change the pair, so neither store may have another partner. */
-static enum status pair_read(struct ctl *c, struct pair *p, bool changes)
+/* Neither store may have another partner. */
+static enum status pair_read(struct ctl *c, struct pair *p)
 {
     if (status_fetch_patiently(c) != OK) {
         return c->error.status;
@@ -141,7 +142,7 @@ static enum status pair_read(struct ctl *c, struct pair *p, bool changes)
             "name two mail stores, and perhaps a third one. clusterctl feed list shows those whose "
             "feeds have started");
     }
-    const Mq__FeedStatus *bound = changes ? bound_elsewhere(p) : NULL;
+    const Mq__FeedStatus *bound = bound_elsewhere(p);
     if (bound != NULL) {
         const char *store = text_word(bound->store, "STORE");
         return ctl_refuse(
@@ -212,32 +213,47 @@ static void list_names(const struct pair *p, char *text, size_t size)
     }
 }
 
-enum status run_copy_check(struct ctl *c)
+static bool copies_to(const Mq__FeedStatus *from, const Mq__FeedStatus *to)
 {
-    struct pair p = {0};
-    if (pair_read(c, &p, false) != OK) {
-        return c->error.status;
+    const char *third = mail_sums_third(from);
+    return strcmp(from->copy_to, to->store) == 0 ||
+           (third != NULL && strcmp(third, to->store) == 0);
+}
+
+/* A host that has only a queue never has a user or a sweep. */
+static bool has_store(const Mq__StatusView *v, const Mq__FeedView *f)
+{
+    const Mq__FeedStatus *s = f->status;
+    return record_feed(v, s->store) == f &&
+           (s->facts != NULL || s->users > 0 || s->copy_to[0] != '\0' || s->queue == NULL);
+}
+
+static bool belong_together(const Mq__FeedStatus *a, const Mq__FeedStatus *b)
+{
+    bool free = a->copy_to[0] == '\0' || b->copy_to[0] == '\0';
+    return copies_to(a, b) || copies_to(b, a) || (free && strcmp(a->site, b->site) != 0);
+}
+
+enum status copy_compare(struct ctl *c, struct screen *s, unsigned *out_pairs)
+{
+    const Mq__StatusView *v = c->view->said;
+    enum status status = OK;
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        for (size_t k = 0; status == OK && k < v->n_feeds; k++) {
+            const Mq__FeedStatus *a = v->feeds[i]->status, *b = v->feeds[k]->status;
+            if (strcmp(a->store, b->store) >= 0 || !has_store(v, v->feeds[i]) ||
+                !has_store(v, v->feeds[k]) || !belong_together(a, b)) {
+                continue;
+            }
+            struct pair p = {.n = 2};
+            name_store(&p, 0, c->view, a->store);
+            name_store(&p, 1, c->view, b->store);
+            status = read_sums(c, &p);
+            status = status == OK ? check_all(c, &p, s, &(size_t){0}) : status;
+            ++*out_pairs;
+        }
     }
-    struct screen *s = ctl_screen(c, "copy_check");
-    char names[3 * NAME_SIZE];
-    size_t refusals = 0;
-    if (check_all(c, &p, s, &refusals) != OK) {
-        return c->error.status;
-    }
-    list_names(&p, names, sizeof(names));
-    size_t n = json_array_size(s->messages);
-    s->verdict = true;
-    s->severity = n > 0 ? SEVERITY_YELLOW : SEVERITY_OK;
-    if (n > 0) {
-        screen_summary(s, "stores %s differ: %s", names, COUNT(n, "finding", "findings"));
-    } else {
-        screen_summary(s, "stores %s can have copies of each other's mail", names);
-    }
-    screen_note(s,
-                "never copied: passwords, the user database, the configuration of Dovecot and "
-                "Postfix, and mail that waits in a queue");
-    s->code = n > 0 ? EXIT_DEGRADED : EXIT_HEALTHY;
-    return OK;
+    return status;
 }
 
 /* ---- pair and off ---- */
@@ -379,7 +395,7 @@ static enum status pair_make(struct plan *plan, void *arg)
     if (check_all(c, p, plan->s, &refusals) != OK) {
         return c->error.status;
     }
-    plan_check(plan, "copy_check", refusals == 0, "no finding of copy check forbids the pair");
+    plan_check(plan, "copy_check", refusals == 0, "no finding about the stores forbids the pair");
     return plan_setting(plan, p, at);
 }
 
@@ -406,12 +422,12 @@ enum status run_copy_pair(struct ctl *c)
 {
     static const struct plan_ops ops = {"copy_pair", pair_make, apply};
     struct pair p = {0};
-    return pair_read(c, &p, true) == OK ? plan_run(c, &ops, &p) : c->error.status;
+    return pair_read(c, &p) == OK ? plan_run(c, &ops, &p) : c->error.status;
 }
 
 enum status run_copy_off(struct ctl *c)
 {
     static const struct plan_ops ops = {"copy_off", off_make, apply};
     struct pair p = {0};
-    return pair_read(c, &p, true) == OK ? plan_run(c, &ops, &p) : c->error.status;
+    return pair_read(c, &p) == OK ? plan_run(c, &ops, &p) : c->error.status;
 }

@@ -1,4 +1,4 @@
-/* clusterctl switchover, failover and failback. All have the same steps:
+/* clusterctl switchover, failover, failback and drill. All have the same steps:
  *
  *   find the users, and for each the next home -> show the plan with a hash
  *   -> submit one HomeMove for each store and shard, or a HomeSet for each named user
@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "ctl/client/burst.h"
+#include "ctl/client/journal.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/home.h"
 #include "ctl/mail/store.h"
@@ -23,6 +24,7 @@
 #define WATCH_MS    500
 #define SHOWN_MS    2000u
 #define STALL_MS    120000u
+#define GOAL_MS     (45 * 60000u) /* of a drill: so soon the other site serves */
 
 enum move_kind { SWITCHOVER, FAILOVER, FAILBACK };
 
@@ -55,6 +57,7 @@ struct move {
     struct buffer named; /* of struct named; empty: the users of whole stores are meant */
     json_t *rows;
     uint64_t users, stay, lacks;
+    uint64_t guests;        /* those of the users who belong to another site than their home has */
     bool few;               /* the plan shows each user */
     bool old;               /* some count is not known now */
     uint64_t left, ordered; /* at the last look: not moved yet, and those of them with an order */
@@ -180,6 +183,7 @@ static enum status plan_user(void *arg, const struct subject *u, const Mq__Layou
     }
     l->users++;
     m->users++;
+    m->guests += feed_of(m, u->home) != NULL && strcmp(feed_of(m, u->home)->site, u->site) != 0;
     m->stay += strcmp(u->home, l->to) == 0;
     m->lacks += u->messages - x.messages;
     m->old = m->old || old;
@@ -202,6 +206,12 @@ static enum status plan_user(void *arg, const struct subject *u, const Mq__Layou
 static enum status plan_named(struct move *m, const char *name)
 {
     struct subject u;
+    size_t known_n;
+    for (const struct named *known = named_users(m, &known_n); known_n > 0; known_n--) {
+        if (strcmp(known[known_n - 1].user, name) == 0) {
+            return OK;
+        }
+    }
     if (home_look(m->c, name, &u) != OK) {
         return m->c->error.status != STATUS_NOT_FOUND && m->c->error.status != STATUS_NO_SHARD
                    ? m->c->error.status
@@ -593,37 +603,187 @@ static enum status apply(struct plan *p, void *arg)
     return OK;
 }
 
-static enum status run(struct ctl *c, enum move_kind kind)
+static struct move *move_new(struct ctl *c, enum move_kind kind)
+{
+    struct move *m = calloc(1, sizeof(*m));
+    if (m == NULL) {
+        (void)ctl_refuse(c, STATUS_NO_MEMORY, "out of memory");
+        return NULL;
+    }
+    m->c = c;
+    m->kind = kind;
+    m->site = kind == FAILBACK ? c->arguments.args[0] : "";
+    return m;
+}
+
+static void move_free(struct move *m)
+{
+    if (m != NULL) {
+        buffer_deinit(&m->named);
+        store_ages_free(&m->ages);
+        free(m);
+    }
+}
+
+/* ---- a drill: a switchover, and the way back ---- */
+
+/* Plans a failback of the site, or a switchover of the named users. Nobody sees this plan. The
+ * caller frees *out_back, also after a failure. */
+static enum status plan_way_back(const struct move *m, struct move **out_back, bool *out_refused)
+{
+    struct screen unseen;
+    struct plan p = {.c = m->c, .s = &unseen, .name = m->plan->name};
+    struct move *back = *out_back = move_new(m->c, m->is_site ? FAILBACK : SWITCHOVER);
+    screen_init(&unseen, "way_back");
+    enum status s = back != NULL ? make(&p, back) : m->c->error.status;
+    screen_deinit(&unseen);
+    *out_refused = p.refused;
+    return s;
+}
+
+#define USERS_ADVISED_MAX 3u /* more would not fit into the advice */
+
+/* Without --to, a switchover would send those away again who are back already. */
+static void advise_way_back(const struct move *m, struct plan *p)
+{
+    size_t n;
+    const struct named *named = named_users(m, &n);
+    struct sentence undo;
+    sentence_init(&undo, p->undo, sizeof(p->undo));
+    sentence_add(&undo, "if the drill stops half-way:");
+    if (m->is_site) {
+        sentence_add(&undo, " clusterctl failback %s", text_word(p->name, "SITE"));
+    }
+    for (unsigned leg = 0; !m->is_site && leg < m->legs_n; leg++) {
+        sentence_add(&undo, "%s clusterctl switchover", leg > 0 ? ";" : "");
+        for (size_t i = 0; i < n; i++) {
+            if (named[i].leg == leg && (n <= USERS_ADVISED_MAX || i == 0)) {
+                sentence_add(&undo, " %s", text_word(named[i].user, "USER"));
+            }
+        }
+        sentence_add(&undo, "%s --to %s", n > USERS_ADVISED_MAX ? " USER..." : "",
+                     text_word(m->legs[leg].from, "STORE"));
+    }
+}
+
+static enum status drill_make(struct plan *p, void *arg)
+{
+    struct move *m = arg, *back = NULL;
+    bool refused;
+    if (make(p, m) != OK || p->needless) {
+        return p->needless ? OK : m->c->error.status;
+    }
+    if (!m->is_site && m->named.size == 0) {
+        return ctl_usage(m->c, "%s is a mail store. Name its site, or users", p->name);
+    }
+    for (const struct leg *l = m->legs; l < m->legs + m->legs_n; l++) {
+        const Mq__FeedStatus *to = feed_of(m, l->to);
+        demand(m, "routing", routes(m, l->from) && routes(m, l->to), l->from,
+               "needs the mode manual or auto for a drill: docs/failover.md");
+        demand(m, "way_back", to != NULL && strcmp(to->copy_to, l->from) == 0, l->to,
+               "does not copy to the present home");
+        demand(m, "probe", to != NULL && to->probe != NULL && to->probe->passed, l->to,
+               "has not passed its probe, so it may let nobody in: clusterctl doctor probes");
+    }
+    enum status s = m->is_site && !p->refused ? plan_way_back(m, &back, &refused) : OK;
+    demand(
+        m, "at_home", back == NULL || m->guests + back->users == 0, m->legs[0].from,
+        "serves other users than those of its site. Run clusterctl failback SITE for both sites");
+    move_free(back);
+    advise_way_back(m, p);
+    screen_summary(
+        p->s, "%s to %s and back. Each of them has no mail for some seconds, twice, and loses none",
+        COUNT(m->users, "user moves", "users move"), new_home(m));
+    return s;
+}
+
+static enum status drill_way(struct move *m, uint64_t *out_ms)
+{
+    uint64_t began_ms = caller_now_ms();
+    enum status s = submit(m);
+    s = s == OK ? watch(m, began_ms) : s;
+    *out_ms = caller_now_ms() - began_ms;
+    m->c->error_code = s == OK && m->left > 0 ? EXIT_PARTLY : m->c->error_code;
+    return s == OK && m->left > 0
+               ? ctl_refuse(m->c, STATUS_TIMEOUT, "%s not moved. clusterctl status -v says why",
+                            COUNT(m->left, "user has", "users have"))
+               : s;
+}
+
+static enum status drill_report(const struct move *m, uint64_t away_ms, uint64_t back_ms,
+                                struct screen *s)
+{
+    char away[SPAN_TEXT_SIZE], back[SPAN_TEXT_SIZE];
+    bool met = away_ms <= GOAL_MS;
+    json_t *report = json_pack("{s:o, s:b, s:o, s:o, s:o, s:b}", "users", json_count(m->users),
+                               "site", m->is_site, "away_seconds", json_seconds(true, away_ms),
+                               "back_seconds", json_seconds(true, back_ms), "goal_seconds",
+                               json_seconds(true, GOAL_MS), "goal_met", met);
+    buffer_clear(&s->lines);
+    buffer_clear(&s->notes);
+    s->verdict = true;
+    s->severity = met ? SEVERITY_OK : SEVERITY_YELLOW;
+    s->code = met ? EXIT_HEALTHY : EXIT_DEGRADED;
+    screen_summary(s, "the drill has %s its goal of 45 minutes: %s took over %s in %s",
+                   met ? "met" : "missed", new_home(m), COUNT(m->users, "user", "users"),
+                   span_format(away_ms, away));
+    screen_line(s, "The way back took %s, and all of them are where they were",
+                span_format(back_ms, back));
+    screen_note(s, "A drill tries neither the fence, nor your front end, nor these users' logins%s",
+                m->is_site ? "" : ". A whole site takes longer: clusterctl drill SITE");
+    screen_set(s, "drill", json_incref(report));
+    return journal_put(m->c, "drill", report);
+}
+
+static enum status drill_apply(struct plan *p, void *arg)
+{
+    struct move *m = arg, *back = NULL;
+    uint64_t away_ms = 0, back_ms = 0;
+    bool refused = false;
+    enum status s = drill_way(m, &away_ms);
+    s = s == OK ? plan_way_back(m, &back, &refused) : s;
+    s = s == OK && refused ? ctl_refuse(m->c, STATUS_CONFLICT, "a store does not answer") : s;
+    s = s == OK ? drill_way(back, &back_ms) : s;
+    move_free(back);
+    if (s != OK) {
+        m->c->error_code = EXIT_PARTLY;
+        return error_prefix(&m->c->error, "the drill has stopped (%s)", p->undo);
+    }
+    return drill_report(m, away_ms, back_ms, p->s);
+}
+
+/* ---- the commands ---- */
+
+static enum status run(struct ctl *c, enum move_kind kind, bool drills)
 {
     const struct arguments *a = &c->arguments;
     if (a->args_n == 0 && a->options.user == NULL) {
         return ctl_usage(c, "name a site, a mail store, or users");
     }
-    struct move *m = calloc(1, sizeof(*m));
-    if (m == NULL) {
-        return ctl_refuse(c, STATUS_NO_MEMORY, "out of memory");
-    }
-    m->c = c;
-    m->kind = kind;
-    m->site = kind == FAILBACK ? a->args[0] : "";
-    enum status s = plan_run(c, &(struct plan_ops){a->command->words, make, apply}, m);
-    buffer_deinit(&m->named);
-    store_ages_free(&m->ages);
-    free(m);
+    struct plan_ops ops = {a->command->words, drills ? drill_make : make,
+                           drills ? drill_apply : apply};
+    struct move *m = move_new(c, kind);
+    enum status s = m != NULL ? plan_run(c, &ops, m) : c->error.status;
+    move_free(m);
     return s;
 }
 
 enum status run_switchover(struct ctl *c)
 {
-    return run(c, SWITCHOVER);
+    return run(c, SWITCHOVER, false);
 }
 
 enum status run_failover(struct ctl *c)
 {
-    return run(c, FAILOVER);
+    return run(c, FAILOVER, false);
 }
 
 enum status run_failback(struct ctl *c)
 {
-    return run(c, FAILBACK);
+    return run(c, FAILBACK, false);
+}
+
+enum status run_drill(struct ctl *c)
+{
+    return run(c, SWITCHOVER, true);
 }

@@ -10,6 +10,8 @@
 #include "ctl/client/burst.h"
 #include "ctl/client/page.h"
 
+#define BOUND_SIZE 200
+
 static const char *shard_name(struct ctl *c, uint32_t shard)
 {
     const Mq__LayoutShard *s = layout_shard(c->layout_result->layout, shard);
@@ -70,12 +72,29 @@ static uint64_t list_page(struct ctl *c, const Mq__QueryResult *page, uint64_t l
     return left;
 }
 
+/* The names are sorted, so only those with the plain beginning of the pattern need to be read. The
+ * bounds change the last letter of that beginning, and so they stay valid UTF-8. */
+static void narrow(Mq__QueryUsers *q, const char *pattern, char after[BOUND_SIZE],
+                   char until[BOUND_SIZE])
+{
+    int n = 0;
+    while (n < BOUND_SIZE - 2 && pattern[n] > ' ' && pattern[n] < '~' &&
+           strchr("*?[\\", pattern[n]) == NULL) {
+        n++;
+    }
+    if (n > 0) {
+        snprintf(q->after = after, BOUND_SIZE, "%.*s%c~", n - 1, pattern, pattern[n - 1] - 1);
+        snprintf(q->until = until, BOUND_SIZE, "%.*s%c", n - 1, pattern, pattern[n - 1] + 1);
+    }
+}
+
 enum status run_user_list(struct ctl *c)
 {
     static const struct column columns[] = {
         {"USER", "user", AS_IS}, {"SHARD", "shard", AS_IS}, {0}};
     Mq__QueryUsers body = MQ__QUERY_USERS__INIT;
     Mq__Query query = QUERY_OF(USERS, users, &body);
+    char after[BOUND_SIZE], until[BOUND_SIZE];
     const Mq__Layout *f;
     struct pages p = {.c = c, .user = "", .shard = SHARD_DIRECTORY, .query = &query};
     uint64_t left = ctl_limit(c);
@@ -83,6 +102,9 @@ enum status run_user_list(struct ctl *c)
         return c->error.status;
     }
     body.limit = PAGE_ROWS;
+    if (c->arguments.args_n > 0) {
+        narrow(&body, c->arguments.args[0], after, until);
+    }
     struct screen *s = ctl_screen(c, "users");
     screen_table(s, "users", columns);
     while (left > 0 && pages_next(&p)) {

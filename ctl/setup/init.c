@@ -5,6 +5,7 @@
  *     DIR/NODE/{mailquorumd.conf,node.crt,node.key,ca.crt,bootstrap.pb}
  *     DIR/mail-HOST/{mailfeed.conf,host.crt,host.key,ca.crt}    for each mail host
  *     DIR/operator/{clusterctl.conf,operator.crt,operator.key,ca.crt}
+ *     DIR/console/{console.conf,console.crt,console.key,ca.crt}    a viewer, for serve and doctor
  *
  * `snapshot restore` is the same, with the pages of each shard in DIR/NODE (restore.h).
  *
@@ -322,12 +323,13 @@ static enum status host_make(struct layout_run *r, const struct topology_host *h
     return s == OK ? feed_config(r, h, strrchr(dir, '/') + 1, dir) : s;
 }
 
-static enum status operator_config(struct layout_run *r, const char *dir)
+static enum status operator_config(struct layout_run *r, const char *dir, const char *base,
+                                   const char *file)
 {
     char at[PATH_MAX], id[UUID_TEXT_SIZE];
     char *text = NULL;
     size_t size = 0;
-    enum status s = installed(r, at, "operator");
+    enum status s = installed(r, at, base);
     FILE *f = s == OK ? open_memstream(&text, &size) : NULL;
     if (f == NULL) {
         return s != OK ? s : error_set(&r->error, STATUS_NO_MEMORY, "out of memory");
@@ -339,31 +341,36 @@ static enum status operator_config(struct layout_run *r, const char *dir)
     for (unsigned i = 0; i < r->t->nodes_n; i++) {
         fprintf(f, "node = %s@%s\n", r->t->nodes[i].name, r->t->nodes[i].address);
     }
-    fprintf(f, "\n[tls]\nca = %s/ca.crt\ncertificate = %s/operator.crt\nkey = %s/operator.key\n",
-            at, at, at);
+    fprintf(f, "\n[tls]\nca = %s/ca.crt\ncertificate = %s/%s.crt\nkey = %s/%s.key\n", at, at, base,
+            at, base);
     if (fclose(f) != 0) {
         s = error_set(&r->error, STATUS_NO_MEMORY, "out of memory");
     }
     if (s == OK) {
-        s = text_write(r, dir, "clusterctl.conf", text);
+        s = text_write(r, dir, file, text);
     }
     free(text);
     return s;
 }
 
-static enum status operator_make(struct layout_run *r)
+static enum status operator_make(struct layout_run *r, bool views)
 {
+    static const struct tls_identity admin = {.kind = TLS_OPERATOR,
+                                              .name = "admin",
+                                              .role = "admin"},
+                                     viewer = {
+                                         .kind = TLS_OPERATOR, .name = "console", .role = "viewer"};
+    const char *base = views ? "console" : "operator";
     char dir[PATH_MAX];
-    struct cert_request request = {
-        .identity = {.kind = TLS_OPERATOR, .name = "admin", .role = "admin"}};
-    enum status s = path_format(r, dir, "%s/operator", r->dir);
+    struct cert_request request = {.identity = views ? viewer : admin};
+    enum status s = path_format(r, dir, "%s/%s", r->dir, base);
     if (s == OK) {
         s = directory_make(r, dir);
     }
     if (s == OK) {
-        s = certificate_make(r, dir, "operator", &request);
+        s = certificate_make(r, dir, base, &request);
     }
-    return s == OK ? operator_config(r, dir) : s;
+    return s == OK ? operator_config(r, dir, base, views ? "console.conf" : "clusterctl.conf") : s;
 }
 
 static enum status ca_make(struct layout_run *r, const char *given)
@@ -424,7 +431,8 @@ static enum status make_all(struct layout_run *r, const char *ca)
     if (s == OK && r->snapshot != NULL) {
         s = restore_write(r->snapshot, r->snapshot_key.keys, &r->layout, r->dir, &r->error);
     }
-    return s == OK ? operator_make(r) : s;
+    s = s == OK ? operator_make(r, true) : s;
+    return s == OK ? operator_make(r, false) : s;
 }
 
 /* ---- the command ---- */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "ctl/client/journal.h"
 #include "ctl/setup/log_key.h"
 #include "ctl/setup/snapshot_save.h"
 
@@ -201,6 +202,9 @@ enum status run_snapshot_save(struct ctl *c)
         return status;
     }
     s->verdict = s->code != EXIT_HEALTHY;
+    if (!s->verdict) {
+        journal_tell(c, "backup", json_object()); /* for the doctor */
+    }
     screen_summary(s, "saved %s into %s%s", shards_text(&i, shards), path,
                    s->verdict ? ""
                               : ". The file has everything that was acknowledged before the "

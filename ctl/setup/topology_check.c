@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "ctl/setup/topology.h"
 
-static const char *const reserved[] = {"ca", "operator"};
+static const char *const reserved[] = {"ca", "operator", "console"};
 
 static void warn(struct topology *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -791,7 +791,11 @@ static struct gate_session *session_new(struct gate *g)
                                     .uplink = g->uplink,
                                     .done = on_stranded,
                                     .arg = s};
-    s->prune = (struct prune){.uplink = g->uplink, .dsync = d, .seen = &g->seen, .done = on_pruned};
+    s->prune = (struct prune){.uplink = g->uplink,
+                              .dsync = d,
+                              .seen = &g->seen,
+                              .kept_total = &g->kept_total,
+                              .done = on_pruned};
     list_push_back(&g->sessions, &s->link);
     return s;
 }

@@ -72,6 +72,7 @@ struct gate {
     uint64_t known_address; /* from which the partner came last */
     struct refused_lines refused_lines;
     struct prune_seen seen;
+    uint64_t kept_total; /* deleted messages that this store has kept */
     bool stopping;
 };
 

@@ -198,6 +198,7 @@ static void on_listed(struct user_record *r, enum status status)
 /* A mailbox that fails stops no other. After a folder another run ends its subscription. */
 void prune_moved(struct prune *p)
 {
+    *p->kept_total += p->dsync->end == DSYNC_OK ? p->uids.n : 0;
     if (p->dsync->end != DSYNC_OK) {
         p->end = MAIL_END_NOT_KEPT;
         snprintf(p->why, sizeof(p->why), "%s", p->dsync->why);

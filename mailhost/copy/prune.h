@@ -63,6 +63,7 @@ struct prune {
     struct uplink *uplink;
     struct dsync *dsync; /* the owner passes its ended() on to prune_moved() */
     const struct prune_seen *seen;
+    uint64_t *kept_total; /* counts the messages that Dovecot has moved */
     void (*done)(struct prune *p);
     bool canceled; /* the owner may set it: done() comes after the step that is under way */
     /* For done(). */

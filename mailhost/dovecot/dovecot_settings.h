@@ -1,5 +1,5 @@
 /* Reads what `doveadm config -n` prints: the settings that somebody has changed. Only what
- * `clusterctl copy check` and `mailfeed configure` need is taken from them. Dovecot 2.3 and 2.4
+ * `clusterctl doctor stores` and `mailfeed configure` need is taken from them. Dovecot 2.3 and 2.4
  * have different names for most of them. Pure.
  *
  * A plugin counts when any protocol has it: Sieve belongs to deliveries, and ACLs to all. */

@@ -485,12 +485,24 @@ static bool passes_by(const struct queue_feed *q, const struct postqueue_item *i
            item->state != MQ__QUEUE_ITEM__STATE__CORRUPT;
 }
 
+/* An administrator may hold a message for weeks, so it does not count as the oldest. */
+static void tally(struct queue_tally *t, const struct postqueue_item *item)
+{
+    t->messages++;
+    t->deferred += item->state == MQ__QUEUE_ITEM__STATE__DEFERRED;
+    if (item->state != MQ__QUEUE_ITEM__STATE__HOLD &&
+        (t->oldest == 0 || item->arrival < t->oldest)) {
+        t->oldest = item->arrival;
+    }
+}
+
 static bool on_item(struct postqueue *p, const struct postqueue_item *item)
 {
     struct queue_feed *q = p->arg;
     uint64_t content = queue_content_of(item);
     struct queue_entry *e = queue_table_find(&q->table, item->id, item->arrival);
     q->counters.items++;
+    tally(&q->listing, item);
     if (e != NULL && e->content == content && e->missing == 0 && !e->gone && !e->ended) {
         e->seen = q->sweep;
         return true;
@@ -612,6 +624,7 @@ static void start_listing(struct queue_feed *q)
     q->missing_at = 0;
     q->rest_at = q->rest_n = 0;
     q->counters.sweeps++;
+    q->listing = (struct queue_tally){0};
     clear_pieces(q);
     q->parser.on_item = on_item;
     q->parser.arg = q;
@@ -673,6 +686,8 @@ static void mark_gone(struct queue_feed *q)
 static void end_complete_sweep(struct queue_feed *q)
 {
     q->complete_ms = q->sweep_ms;
+    q->listed = q->listing;
+    q->listed.end_ms = queue_now_ms(q);
     mark_gone(q);
     end_sweep(q, true);
 }

@@ -79,6 +79,12 @@ struct queue_counters {
     uint64_t sweeps, incomplete, items, changed, missing, events, deferred, loads;
 };
 
+struct queue_tally { /* of a listing */
+    uint64_t messages, deferred;
+    uint64_t oldest; /* the earliest arrival, in seconds since 1970; 0: none */
+    uint64_t end_ms; /* on the loop's clock; 0: it is not complete */
+};
+
 struct queue_feed {
     struct queue_world *world;
     char directory[SETTING_ITEM_MAX]; /* of its configuration */
@@ -119,6 +125,7 @@ struct queue_feed {
     uint64_t gaps_said, gap_until_ms; /* until then the last one is said; 0 = none */
     unsigned outcome_tries;           /* given up, one after the other */
     struct queue_counters counters;
+    struct queue_tally listing, listed; /* the one under way, and the last complete one */
     uint8_t rest[CHILD_READ_MAX];
     void (*stopped)(struct queue_feed *q);
     void *arg;

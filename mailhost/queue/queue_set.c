@@ -269,3 +269,21 @@ bool queue_set_finished(const struct queue_set *s)
     }
     return true;
 }
+
+bool queue_set_count(const struct queue_set *s, Mq__HostQueue *out_m)
+{
+    mq__host_queue__init(out_m);
+    for (unsigned i = 0; s->state == QUEUE_SET_FOLLOWS && i < s->n; i++) {
+        const struct queue_tally *t = &s->feeds[i]->listed;
+        uint64_t age_ms = uv_now(s->world.loop) - t->end_ms, oldest_ms = t->oldest * 1000;
+        if (t->end_ms == 0 || age_ms > s->world.config->queue_interval_ms + QUEUE_SET_OLD_MS) {
+            return false;
+        }
+        out_m->messages += t->messages;
+        out_m->deferred += t->deferred;
+        if (oldest_ms != 0 && (out_m->oldest_ms == 0 || oldest_ms < out_m->oldest_ms)) {
+            out_m->oldest_ms = oldest_ms;
+        }
+    }
+    return s->state == QUEUE_SET_FOLLOWS && s->n > 0;
+}

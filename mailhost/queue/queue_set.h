@@ -14,6 +14,7 @@
 
 #define QUEUE_INSTANCES_MAX 16u
 #define QUEUE_SET_AGAIN_MS  60000u
+#define QUEUE_SET_OLD_MS    120000u /* beyond the interval of the sweeps */
 
 enum queue_set_state {
     QUEUE_SET_OFF,   /* not started, or stopped */
@@ -45,5 +46,7 @@ void queue_set_stop(struct queue_set *s);
 void queue_set_deinit(struct queue_set *s);
 /* Nothing was started, or each queue has had a complete sweep. */
 bool queue_set_finished(const struct queue_set *s);
+/* Adds up the last complete listings. false: some instance has none, or only an old one. */
+bool queue_set_count(const struct queue_set *s, Mq__HostQueue *out_m);
 
 #endif

@@ -84,6 +84,7 @@ static bool audited(const Mq__Admin *a)
         case MQ__ADMIN__BODY_CONFIG:
         case MQ__ADMIN__BODY_OPERATIONS:
         case MQ__ADMIN__BODY_HOST_LEASE:
+        case MQ__ADMIN__BODY_DOCTOR:
         case MQ__ADMIN__BODY__NOT_SET:
         case _MQ__ADMIN__BODY__CASE_IS_INT_SIZE:
             break;
@@ -117,6 +118,10 @@ static void start(struct request *r, const Mq__Admin *a)
         case MQ__ADMIN__BODY_EVENTS:
             r->queries = true;
             events_start(r, a->events);
+            break;
+        case MQ__ADMIN__BODY_DOCTOR:
+            r->queries = true;
+            events_of_doctor(r, a->doctor);
             break;
         case MQ__ADMIN__BODY_OPERATIONS:
             r->queries = true;

@@ -24,6 +24,8 @@ void status_view_start(struct request *r, const Mq__AdminStatus *a);
 typedef void status_judged(void *arg, const struct observation *o, const Mq__StatusView *view,
                            const struct verdict *verdict);
 void status_view_judge(const struct admin *admin, bool quorum, status_judged *judged, void *arg);
+/* Gives the forecaster its next sample, when that is due. */
+void status_view_tick(struct admin *admin, uint64_t now_ms);
 void switchover_start(struct request *r, const Mq__AdminSwitchover *a);
 void entry_skip_start(struct request *r, const Mq__AdminEntrySkip *a);
 void verify_start(struct request *r, const Mq__AdminVerify *a);

@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
+#include "base/text.h"
 #include "node/admin/own_view.h"
 #include "node/admin/task.h"
 #include "node/config.h"
@@ -21,6 +23,7 @@
 #define EVENTS_ANSWER_MAX  500u
 #define LOOK_MS            100u
 #define CHECKPOINT_TELL_MS 600000u
+#define DAY_MS             86400000u
 
 static const char *node_name(const struct admin *admin, node_id id)
 {
@@ -193,24 +196,40 @@ void event_watch_tick(struct event_watch *w, const struct admin *admin, uint64_t
     space_look(w, admin);
 }
 
+/* ---- what the doctor has found ---- */
+
+static void add_checks(struct sentence *s, const char *title, char **names, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        sentence_add(s, "%s%s", i == 0 ? title : " ", text_word(names[i], "?"));
+    }
+}
+
+/* Several machines may run the doctor. With this key a reader sees the same change once a day. */
+void events_of_doctor(struct request *r, const Mq__AdminDoctor *a)
+{
+    struct events *ring = r->service->self->events;
+    const char *who = r->asker.identity.name;
+    char text[EVENT_TEXT_MAX], key[64];
+    struct sentence s;
+    sentence_init(&s, text, sizeof(text));
+    add_checks(&s, ". Worse: ", a->worse, a->n_worse);
+    add_checks(&s, ". Better: ", a->better, a->n_better);
+    snprintf(key, sizeof(key), "doctor/%" PRIu64 "/%" PRIx64, clock_wall_ms(&clock_system) / DAY_MS,
+             hash_bytes(HASH_START, text, s.used));
+    if (s.used > 0 && !events_crowded(ring, "MQ-EVENT-DOCTOR", who)) {
+        events_add(ring, "MQ-EVENT-DOCTOR", a->n_worse > 0 ? EVENT_YELLOW : EVENT_BLUE, who, key,
+                   "the doctor of %s finds a change against the accepted run%s", who, text);
+    }
+    task_finish(r, MQ__OUTCOME__OUTCOME_APPLIED, OK, "", &(Mq__AdminResult)MQ__ADMIN_RESULT__INIT);
+}
+
 /* ---- the answer ---- */
 
 struct answer {
     Mq__EventView rows[EVENTS_ANSWER_MAX];
     Mq__EventView *pointers[EVENTS_ANSWER_MAX];
 };
-
-static void row_fill(Mq__EventView *row, const struct event *e)
-{
-    mq__event_view__init(row);
-    row->sequence = e->sequence;
-    row->unix_ms = e->unix_ms;
-    row->id = (char *)(uintptr_t)e->id;
-    row->severity = (uint32_t)e->severity;
-    row->object = (char *)(uintptr_t)e->object;
-    row->key = (char *)(uintptr_t)e->key;
-    row->text = (char *)(uintptr_t)e->text;
-}
 
 void events_start(struct request *r, const Mq__AdminEvents *a)
 {
@@ -230,7 +249,7 @@ void events_start(struct request *r, const Mq__AdminEvents *a)
     for (; e != NULL && view.n_events < most; e = events_after(ring, after)) {
         after = e->sequence;
         if (e->unix_ms >= a->since_ms) {
-            row_fill(&rows->rows[view.n_events], e);
+            event_encode(e, &rows->rows[view.n_events]);
             rows->pointers[view.n_events] = &rows->rows[view.n_events];
             view.n_events++;
         }

@@ -28,5 +28,6 @@ struct event_watch { /* zeroed: nothing was seen yet */
 void event_watch_tick(struct event_watch *w, const struct admin *admin, uint64_t now_ms);
 /* AdminEvents */
 void events_start(struct request *r, const Mq__AdminEvents *a);
+void events_of_doctor(struct request *r, const Mq__AdminDoctor *a);
 
 #endif

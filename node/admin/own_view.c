@@ -210,6 +210,7 @@ static void own_hearing(struct own *o, const struct layout_node *to)
         h->clock_offset_us = l->clock_offset_us;
         h->clock_error_us = l->clock_error_us;
         h->answer = l->answer;
+        h->rtt_us = l->rtt_us;
     }
     h->age_ms = o->now_ms > last ? o->now_ms - last : 0;
     h->for_ms =

@@ -20,6 +20,7 @@
 #include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/data/view.h"
+#include "node/health/incident.h"
 #include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
@@ -56,6 +57,9 @@ struct build {
     Mq__FeedView feeds[FEEDS_MAX];
     Mq__FeedView *feed_pointers[FEEDS_MAX];
     Mq__ShardView *shard_pointers[SHARDS_MAX];
+    Mq__Forecast forecasts[FORECAST_SERIES_MAX];
+    Mq__Forecast *forecast_pointers[FORECAST_SERIES_MAX];
+    Mq__Incident incident;
     char text[300];
 };
 
@@ -227,6 +231,21 @@ static void explain(struct build *b, shard_id shard)
     }
 }
 
+static void add_forecasts(struct build *b)
+{
+    const struct forecaster *f = &b->admin->forecaster;
+    b->view.forecasts = b->forecast_pointers;
+    for (const struct forecast_series *s = f->series; s < f->series + f->series_n; s++) {
+        Mq__Forecast *m = &b->forecasts[b->view.n_forecasts];
+        mq__forecast__init(m);
+        if (forecast_plan(s, &m->eta_ms)) {
+            m->kind = s->kind;
+            m->object = (char *)(uintptr_t)s->object;
+            b->forecast_pointers[b->view.n_forecasts++] = m;
+        }
+    }
+}
+
 static void fill(struct build *b)
 {
     const struct admin *admin = b->admin;
@@ -255,6 +274,12 @@ static void fill(struct build *b)
         add_feed(b, &admin->feeds->words[i]);
     }
     arbiter_explain(&admin->arbiter, &b->pairs, v);
+    add_forecasts(b);
+    mq__incident__init(&b->incident);
+    if (admin->incident != NULL) {
+        incident_encode(admin->incident, &b->incident);
+        v->incident = &b->incident;
+    }
     v->text = b->text;
 }
 
@@ -293,6 +318,19 @@ void status_view_judge(const struct admin *admin, bool quorum, status_judged *ju
     struct build *b = build_new(admin, &(struct asked){0}, quorum);
     if (b != NULL) {
         judged(arg, &b->seen, &b->view, &b->verdict.verdict);
+        build_free(b);
+    }
+}
+
+void status_view_tick(struct admin *admin, uint64_t now_ms)
+{
+    struct forecaster *f = &admin->forecaster;
+    if (!admin->self->data->bootstrapped || !forecaster_advance(f, now_ms)) {
+        return;
+    }
+    struct build *b = build_new(admin, &(struct asked){.local = true}, false);
+    if (b != NULL) {
+        forecaster_sample(f, &b->view);
         build_free(b);
     }
 }

@@ -5,9 +5,11 @@
 
 #include "node/admin/operations.h"
 #include "node/failover/arbiter.h"
+#include "node/health/forecast.h"
 #include "node/request/service.h"
 
 struct assigner;
+struct incident;
 struct own_view;
 struct views;
 
@@ -25,6 +27,8 @@ struct admin {
     struct operations operations;
     struct assigner *assigner;
     struct arbiter arbiter;
+    const struct incident *incident; /* the newest one, from the journal; NULL: not read yet */
+    struct forecaster forecaster;
     struct list tasks; /* struct task, link */
 };
 

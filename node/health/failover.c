@@ -8,12 +8,7 @@
 
 static uint64_t homes_of(const struct mail_sums *sums, const char *store)
 {
-    for (unsigned i = 0; i < sums->stores_n; i++) {
-        if (strcmp(sums->stores[i].store, store) == 0) {
-            return sums->stores[i].homes;
-        }
-    }
-    return 0;
+    return mail_sums_store(sums, store).homes;
 }
 
 static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struct mail_sums *sums,

@@ -35,7 +35,8 @@ static void silence(const struct judged *j, const Mq__FeedStatus *s, uint64_t ag
         text_name(s->store, names[0]), text_name(s->host, names[1]), text_name(s->site, names[2]),
         s->stopping ? "was stopped" : "has been silent for", span_format(age_ms, span),
         s->stopping ? " ago" : "");
-    if (s->stopping && s->copy_to[0] != '\0') { /* HOME_DOWN does not speak of this one */
+    bool has_users = !j->sums->whole || mail_sums_store(j->sums, s->store).homes > 0;
+    if (s->stopping && s->copy_to[0] != '\0' && has_users) { /* HOME_DOWN is silent then */
         text_format(at->next, sizeof(at->next),
                     "start mailfeed on %s. If that host stays off, move its users: clusterctl "
                     "failover %s --plan",

@@ -9,6 +9,7 @@
 #include "node/health/failover.h"
 #include "node/health/failure.h"
 #include "node/health/feeds.h"
+#include "node/health/forecast.h"
 #include "node/health/holders.h"
 #include "node/health/homes.h"
 #include "node/health/leaders.h"
@@ -145,6 +146,7 @@ void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struc
     failover_judge(view, &sums, &v->findings);
     homes_judge(o, view, &sums, &v->findings);
     deleted_judge(o, &v->findings);
+    forecast_judge(view, &v->findings);
     findings_sort(&v->findings);
     headline(v);
     mail_judge(view, &sums, findings_have(&v->findings, FINDING_HELD), &v->mail);

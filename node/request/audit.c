@@ -137,6 +137,22 @@ static struct audit_allowance *allowance_of(struct audit_allowance allowances[AU
 
 /* ---- the line ---- */
 
+void audit_connected(struct audit *a, const struct tls_identity *who, const char *address)
+{
+    uint64_t now_ms = a->self->loop->now_ms;
+    uint64_t hash = hash_bytes(hash_bytes(HASH_START, who->serial, strlen(who->serial)), address,
+                               strlen(address));
+    struct audit_viewer *last = &a->viewers[hash % AUDIT_ALLOWANCES];
+    bool is_news = who->kind == TLS_OPERATOR;
+    if (is_news && strcmp(who->role, "viewer") == 0) {
+        is_news = last->hash != hash || now_ms - last->logged_ms >= AUDIT_VIEWER_MS;
+        *last = is_news ? (struct audit_viewer){hash, now_ms} : *last;
+    }
+    log_line(is_news ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG,
+             "event=client.connected address=%s identity=%s/%s serial=%s", address,
+             tls_identity_kind_name(who->kind), who->name, who->serial);
+}
+
 void audit_changed(struct audit *a, const struct tls_identity *who, const char *address,
                    const char *what, const char *outcome)
 {
@@ -150,7 +166,9 @@ void audit_changed(struct audit *a, const struct tls_identity *who, const char *
         "request=\"%s\" outcome=%s omitted=%u",
         tls_identity_kind_name(who->kind), who->name, who->serial, address, what, outcome, omitted);
     if (!events_crowded(a->self->events, "MQ-EVENT-CHANGED", who->name)) {
-        events_add(a->self->events, "MQ-EVENT-CHANGED", EVENT_BLUE, who->name, NULL,
+        /* A mail host confirms each move of a user, and a timeline leaves such routine out. */
+        events_add(a->self->events, "MQ-EVENT-CHANGED",
+                   who->kind == TLS_HOST ? EVENT_OK : EVENT_BLUE, who->name, NULL,
                    "%s %s (certificate %s) from %s: %s: %s", tls_identity_kind_name(who->kind),
                    who->name, who->serial[0] != '\0' ? who->serial : "none", address, what,
                    outcome);

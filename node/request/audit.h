@@ -18,8 +18,9 @@
 
 #define AUDIT_ALLOWANCES  64u /* two uses share one if their hashes are equal */
 #define AUDIT_WINDOW_MS   10000u
-#define AUDIT_REFUSED_MAX 5u    /* lines of an identity in a window */
-#define AUDIT_CHANGED_MAX 1000u /* somebody may import a list of users */
+#define AUDIT_REFUSED_MAX 5u       /* lines of an identity in a window */
+#define AUDIT_CHANGED_MAX 1000u    /* somebody may import a list of users */
+#define AUDIT_VIEWER_MS   3600000u /* a console connects often, and gets one line in so long */
 
 struct self;
 
@@ -29,6 +30,9 @@ struct audit { /* zeroed, but for self */
         uint64_t since_ms;
         unsigned lines, omitted;
     } refused[AUDIT_ALLOWANCES], changed[AUDIT_ALLOWANCES];
+    struct audit_viewer {
+        uint64_t hash, logged_ms; /* of its certificate and address */
+    } viewers[AUDIT_ALLOWANCES];
 };
 
 /* Says "report: user anna, store dovecot-bj" of a message whose one field `body` has a name. Values
@@ -41,6 +45,7 @@ bool audit_allowance_take(struct audit_allowance *s, uint64_t now_ms, unsigned l
 /* The same of a whole request; op: mq.Op. */
 void audit_describe_request(uint32_t op, struct bytes payload, struct sentence *s);
 
+void audit_connected(struct audit *a, const struct tls_identity *who, const char *address);
 void audit_refused(struct audit *a, const struct tls_identity *who, const char *address,
                    const char *what, enum status status);
 void audit_changed(struct audit *a, const struct tls_identity *who, const char *address,

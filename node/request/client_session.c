@@ -77,9 +77,8 @@ static enum status on_hello(struct session *s, const struct frame *f)
     }
     s->greeted = true;
     connection_set_established(&s->connection, 0);
-    log_line(s->identity.kind == TLS_OPERATOR ? LOG_LEVEL_INFO : LOG_LEVEL_DEBUG,
-             "event=client.connected address=%s identity=%s/%s serial=%s", s->connection.address,
-             tls_identity_kind_name(s->identity.kind), s->identity.name, s->identity.serial);
+    struct service *service = s->arg;
+    audit_connected(&service->audit, &s->identity, s->connection.address);
     return st;
 }
 

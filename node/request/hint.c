@@ -139,7 +139,7 @@ static struct request *ask_mailboxes(struct request *r, char *user)
 static bool valid(const Mq__Touch *touch, size_t size)
 {
     return touch != NULL && size <= EVENT_MAX / 4 && unknown_fields_ok(&touch->base) &&
-           touch->user[0] != '\0' && strlen(touch->user) <= USER_BYTES_MAX;
+           (touch->user[0] != '\0') != (touch->burst != 0) && strlen(touch->user) <= USER_BYTES_MAX;
 }
 
 void hint_touch(struct request *r)
@@ -158,6 +158,12 @@ void hint_touch(struct request *r)
     if (!valid(touch, r->payload.size)) {
         mq__touch__free_unpacked(touch, NULL);
         request_refuse(r, STATUS_MALFORMED, "no hint");
+        return;
+    }
+    if (touch->burst != 0) {
+        r->audited = false; /* it changes nothing, and comes once a second */
+        mq__touch__free_unpacked(touch, NULL);
+        tell(r, NULL, 0);
         return;
     }
     struct request *own = ask_mailboxes(r, touch->user);

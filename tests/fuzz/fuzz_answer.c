@@ -75,9 +75,11 @@ static const char *const lines[] = {
     "config get lag_ms",
     "config set lag.limit 1s --plan",
     "config set lag.limit 1s --confirm lag.limit --reason r",
-    "config diff",
+    "doctor cluster machines mail stores habits",
     "copy status",
-    "copy check",
+    "metrics",
+    "incident list",
+    "incident show",
 };
 
 static const char *const options[] = {"",        "-o json",         "-o wide",

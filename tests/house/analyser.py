@@ -16,7 +16,7 @@ from lib.house import BUILD, HOUSE, product_files, verdict
 # The default is 225,000 steps for each function, which takes several times as long.
 COMMAND = ["clang", "--analyze", "--analyzer-output", "text", "-std=gnu11", "-D_GNU_SOURCE",
            "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=20000",
-           "-iquote", ".", "-iquote", BUILD / "gen", "-fno-caret-diagnostics"]
+           "-iquote", ".", "-iquote", BUILD / "gen", "-fno-caret-diagnostics", '-DMQ_CONSOLE=""']
 FINDING = re.compile(r"^(?:\./)?(\S+):(\d+):\d+: warning: .*\[(\S+)\]\n(?:.*: note: .*\n)*", re.M)
 FALSE = re.findall(r"^[^#\n].*", (HOUSE / "lib/analyser.txt").read_text(), re.M)
 MODELLED = ("base/error.c", "base/status.c")

@@ -39,7 +39,8 @@ rules() {
         room("ctl/cli", "proto");             room("ctl/output", "ctl/cli")
         room("ctl/model", "ctl/output");      room("ctl/client", "ctl/model")
         room("ctl/setup", "ctl/client");      room("ctl/cluster", "ctl/setup")
-        room("ctl/mail", "ctl/cluster");      room("ctl", "ctl/mail")
+        room("ctl/mail", "ctl/cluster");      room("ctl/watch", "ctl/mail")
+        room("ctl/serve", "ctl/mail");        room("ctl", "ctl/watch ctl/serve")
         # header (a regular expression) -> the files that may include it, and the rule in words
         library("uv(/.*)?\\.h", "^(proto/net|node|mailhost)/", "only the daemons know libuv")
         library("lmdb\\.h", "^storage/env(_[a-z_]+)?\\.[ch]$", "only storage/env.* knows LMDB")
@@ -51,6 +52,8 @@ rules() {
                 "base/ knows no wire format")
         library("xxhash\\.h", "^(storage|raft|node|mailhost)/", "xxhash belongs to the daemons")
         library("ini\\.h", "^(node|mailhost|ctl)/", "inih belongs to the programs")
+        library("event2/.*", "^ctl/serve/", "only ctl/serve/ knows libevent")
+        library("spf2/.*", "^ctl/watch/dns\\.c$", "only ctl/watch/dns.c knows libspf2")
         library("jansson\\.h", "^(mailhost|ctl)/", "mailquorumd reads and writes no JSON")
         library("(pthread|threads)\\.h", "^(base|proto/net|node|mailhost)/",
                 "threads are behind base/executor")

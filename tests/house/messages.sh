@@ -47,7 +47,7 @@ clusterctl() {
 settings() {
     perl -0777 -ne 'print "$1 $2\n" while /\bSETTING_[A-Z_]+\(\s*"([a-z]+)",\s*"([a-z_]+)"/g' \
         "${files[@]}" | sort -u >"$known"
-    grep -noE '\[(dovecot|feed|limits|postfix|raft|routing|tls)\] [a-z_]+' \
+    grep -noE '\[(dovecot|feed|limits|postfix|raft|routing|serve|tls)\] [a-z_]+' \
         "${files[@]}" docs/*.md README.md |
         awk -F: -v known="$known" 'BEGIN { while ((getline line <known) > 0) is[line] }
             { key = $3; gsub(/[][]/, "", key) }

@@ -29,6 +29,8 @@ has() { grep -qxF "$2" "$units/$1" || echo "packaging/systemd/$1.in:1: no line $
     exposure mailfeed.service 20
     exposure mailfeed-helper@.service 20
     exposure mailguard.service 20
+    exposure mailquorum-console.service 20
+    exposure mailquorum-doctor.service 20
     has mailguard.service Restart=always
     has mailguard.service WatchdogSec=2 # PAIR_WAIT_MS covers it
     for unit in mailquorumd.service mailfeed.service; do

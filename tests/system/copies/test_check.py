@@ -1,4 +1,4 @@
-"""`clusterctl copy check` finds what a copy would lose, before anything is copied."""
+"""`clusterctl doctor stores` finds what a copy would lose, before anything is copied."""
 import pytest
 
 from lib.cluster import EXIT_YELLOW, THREE_NODES
@@ -33,7 +33,7 @@ def with_sieve(dovecot):
 @pytest.mark.seconds(20)
 def test_two_mail_hosts_pass_the_check_only_when_they_are_alike(sites, beijing, shanghai, cluster):
     def findings():
-        return sorted(message["object"] for message in cluster.answer("copy check")["messages"])
+        return sorted(message["object"] for message in cluster.answer("doctor stores")["messages"])
 
     home, copy = beijing.dovecot, shanghai.dovecot
     copy.version = home.version
@@ -47,7 +47,7 @@ def test_two_mail_hosts_pass_the_check_only_when_they_are_alike(sites, beijing, 
     sites.start(ANNA, format="maildir", paired=False, nodes=THREE_NODES)
     home.deliver(ONLY_HOME)
     eventually(findings, equals=["acl", "metadata", "quota", "retention", "sieve", "users"])
-    eventually(lambda: f"copied: {ONLY_HOME}" in cluster.screen("copy check", code=EXIT_YELLOW))
+    eventually(lambda: f"copied: {ONLY_HOME}" in cluster.screen("doctor stores", code=EXIT_YELLOW))
 
     home.stop()
     home.config = [part for part in home.config if part not in only_at_home] + [with_quota("1G")]
@@ -62,14 +62,14 @@ def test_two_mail_hosts_pass_the_check_only_when_they_are_alike(sites, beijing, 
     copy.kept.mkdir(0o711)
     (copy.kept / ".mailquorum").touch()
     eventually(findings, equals=[])
-    eventually(lambda: cluster.ctl("copy check"))
+    eventually(lambda: cluster.ctl("doctor stores"))
 
     # The list of users has a name before Dovecot knows it.
     home.add_user(LATE)
     with copy.users_file.open("a") as names:
         names.write(f"{LATE}\n")
     eventually(findings, equals=["users"])
-    eventually(lambda: cluster.ctl("copy check", code=EXIT_YELLOW))
+    eventually(lambda: cluster.ctl("doctor stores", code=EXIT_YELLOW))
     copy.add_user(LATE)
     eventually(findings, equals=[])
-    eventually(lambda: cluster.ctl("copy check"))
+    eventually(lambda: cluster.ctl("doctor stores"))

@@ -64,7 +64,7 @@ def test_copy_pair_proposes_the_only_choice_and_refuses_nonsense(sites, cluster)
     start_with_namespaces(sites, paired=False)
     eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=4)
     assert cluster.copy_status("beijing")["to"] is None
-    eventually(lambda: cluster.ctl("copy check"))
+    eventually(lambda: cluster.ctl("doctor stores"))
 
     eventually(lambda: re.search("beijing sends 4 messages.*shanghai@mail-shanghai:",
                                  cluster.screen("copy pair --plan")))

@@ -101,7 +101,7 @@ def test_mail_and_deletions_are_copied(sites, beijing, shanghai, cluster, ledger
     sites.start(ANNA, format=beijing.dovecot.format, paired=False, nodes=THREE_NODES)
     anna = ledger.client(ANNA)
     ids = anna.gets_mail_by_lmtp(at=beijing, count=6)
-    eventually(lambda: cluster.ctl("copy check"))
+    eventually(lambda: cluster.ctl("doctor stores"))
     sites.pair()
     eventually(lambda: stored(shanghai), equals=stored(beijing))
 
@@ -125,7 +125,7 @@ REFUSED = {
 @pytest.mark.seconds(12)
 def test_the_pair_is_refused(sites, beijing, cluster, names):
     def findings():
-        return sorted(message["object"] for message in cluster.answer("copy check")["messages"])
+        return sorted(message["object"] for message in cluster.answer("doctor stores")["messages"])
 
     beijing.dovecot.config += [REFUSED[name][1] for name in names]
     sites.start(ANNA, format="mdbox", paired=False, nodes=THREE_NODES)
@@ -209,7 +209,7 @@ def test_a_crash_leaves_no_probe_message_behind(sites, beijing, cluster):
 
     home, bo = beijing.dovecot, "bo@beijing.test"
     sites.start(ANNA, format="maildir", paired=False, nodes=THREE_NODES)
-    eventually(lambda: cluster.ctl("copy check"))
+    eventually(lambda: cluster.ctl("doctor stores"))
     eventually(catches_a_probe)
     beijing.feed.crash()
 

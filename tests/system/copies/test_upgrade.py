@@ -200,11 +200,11 @@ def test_the_guide_leads_from_the_replicator_to_dovecot_2_4(hosts, cluster, lab,
     follow_guide(1)
     for host in hosts:
         host.start_feed(cluster)
-    eventually(lambda: "remove doveadm_port" in cluster.screen("copy check"))
+    eventually(lambda: "remove doveadm_port" in cluster.screen("doctor stores"))
     assert "remove doveadm_port" in follow_guide(2)
     for number in (3, 4, 5):
         follow_guide(number)
-    eventually(lambda: cluster.ctl("copy check"))  # the doveadm port is closed, too
+    eventually(lambda: cluster.ctl("doctor stores"))  # the doveadm port is closed, too
     # The stores count as reported, although bo has no mail.
     eventually(lambda: re.search(r"the record is \d", cluster.details()))
 

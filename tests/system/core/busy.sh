@@ -112,7 +112,7 @@ home show anna
 switchover anna --to gone --plan
 failover anna --to gone --plan
 failback gone --plan
-copy check
+drill anna --plan
 copy pair --plan
 copy off --plan
 copy status
@@ -146,7 +146,11 @@ resume
 op list
 config get
 config set limits.client_requests_max 4096 --confirm limits.client_requests_max --reason proof
-config diff
+doctor
+metrics
+incident list
+incident show
+incident close
 snapshot save SNAPSHOT
 END
 table() { # the words of each command that asks a cluster, as clusterctl knows them
@@ -155,7 +159,7 @@ table() { # the words of each command that asks a cluster, as clusterctl knows t
         verbs=$("$CLUSTER_BIN/clusterctl" complete "$noun" '' | cut -f1)
         while read -r verb; do echo "$noun${verb:+ $verb}"; done <<<"$verbs"
     done |
-        grep -vE '^(init|recover|join.*|help.*|completion .*|cert .*|snapshot (inspect|restore))$'
+        grep -vE '^(init|serve|recover|join.*|help.*|completion .*|cert .*|snapshot (inspect|restore))$'
 }
 while read -r words; do
     grep -qE "^$words( |\$)" "$MQ_TMP/commands" || complain "clusterctl $words is not tried here"

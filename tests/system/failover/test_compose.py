@@ -52,7 +52,7 @@ def test_the_readme_starts_the_lab_and_all_situations_pass(run, build, full, ima
     if not full:
         start = start.replace("docker/build", f"docker/build --prebuilt {build.release}")
     own_lab = {"COMPOSE_PROJECT_NAME": f"mq{image_tag}", "LAB_IMAP": "", "LAB_MX_BEIJING": "",
-               "LAB_MX_SHANGHAI": ""}
+               "LAB_MX_SHANGHAI": "", "LAB_CONSOLE": ""}
     try:
         run("bash", "-c", start, **own_lab)
         run("bash", "-c", status, **own_lab)  # it exits with 0 at once

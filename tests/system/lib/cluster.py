@@ -78,21 +78,23 @@ class Cluster:
     def __init__(self, lab):
         self.lab, self.dir = lab, lab.dir / "cluster"
         self.nodes = {}
+        self.wrapper = ()  # the words that stand before clusterctl; lib/dns.py has some
 
     def start(self, nodes=FIVE_NODES, settings=None):
         self.create(nodes, settings)
         self.start_nodes()
 
-    def create(self, nodes=FIVE_NODES, settings=None, link=None, more=""):
+    def create(self, nodes=FIVE_NODES, settings=None, link=None, more="", roles=None):
         """Writes the files. The topology ends with the text `more`.
 
-        With a link, the nodes of different sites dial each other by it.
+        With a link, the nodes of different sites dial each other by it. The site gives a node its
+        role, unless `roles` has one for its name.
         """
         self.nodes = {name: Node(self, name, site) for name, site in nodes.items()}
         topology = self.lab.dir / "topology.ini"
         topology.write_text("[cluster]\nname = mail-test\n" + "".join(
             f"[node {node.name}]\nsite = {node.site}\naddress = 127.0.0.1:{node.port}\n"
-            f"role = {ROLES.get(node.site, 'data')}\n"
+            f"role = {(roles or {}).get(node.name) or ROLES.get(node.site, 'data')}\n"
             f"socket = {node.dir}/sock\n" for node in self.nodes.values()) + SHARDS + more)
         run(self.lab.build / "bin/clusterctl", "init", "--from", topology, "--out", self.dir)
         self.tune_nodes(settings)
@@ -173,7 +175,7 @@ class Cluster:
     def ctl(self, line, code=0):
         """Returns the finished program. Its exit code must be `code`; None accepts each one."""
         __tracebackhide__ = True
-        return run(self.lab.build / "bin/clusterctl", "--config",
+        return run(*self.wrapper, self.lab.build / "bin/clusterctl", "--config",
                    self.dir / "operator/clusterctl.conf", *shlex.split(line), code=code)
 
     def background(self, line):

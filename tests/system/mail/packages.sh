@@ -164,6 +164,23 @@ service_state() {
     [[ $said == *notify* && $said == *active* && $said == *"reporting to"*users* ]] || fail "systemd does not know how mailfeed is: $said"
 }
 
+# The first block of docs/monitoring.md.
+console_and_doctor_run() {
+    [[ -n $SYSTEMD ]] || return 0
+    on admin "cd /srv/mailquorum && $(awk '/^```$/ {exit} in_block; /^```sh/ {in_block=1}' docs/monitoring.md)" ||
+        { fail "the console does not start"; return; }
+    has() {
+        on bj1 "bash -c 'exec 3<>/dev/tcp/127.0.0.1/7480; printf \"GET $1 HTTP/1.0\r\n\r\n\" >&3; cat <&3'" |
+            grep "$2" >/dev/null
+    }
+    eventually 60 has /metrics '^mailquorum_up 1' && eventually 60 has /v1/doctor 'checks passed' ||
+        { fail "the console: $(on bj1 'journalctl -u mailquorum-console -n 9')"; return; }
+    on bj1 'systemctl is-active mailquorum-doctor.timer && ! systemctl start mailquorum-doctor' &&
+        [[ $(on admin 'clusterctl events') == *MQ-EVENT-DOCTOR* ]] ||
+        { fail "the doctor: $(on bj1 'journalctl -u mailquorum-doctor -n 9')"; return; }
+    holds "the console and the daily doctor run in their sandboxes"
+}
+
 watchdog_restarts() {
     [[ -n $SYSTEMD ]] || return 0
     on sh1 'kill -STOP $(systemctl show mailquorumd -p MainPID --value)'
@@ -221,7 +238,7 @@ mail_is_known() {
 left() {
     on "$1" "find / -xdev \( -path /proc -o -path /sys -o -path /var/tmp -o -path /var/log -o -path /root \) -prune -o \
         \( -name '*mailquorum*' -o -name '*mailfeed*' -o -name '*mailguard*' -o \
-        -name 'clusterctl*' \) -print; getent passwd mailquorum mailfeed; \
+        -name 'clusterctl*' \) -print; getent passwd mailquorum mailquorum-console mailfeed; \
         dpkg-query -W -f '\${Package} \${Status}\n' mailquorumd mailfeed clusterctl 2>/dev/null | grep -v 'not-installed\|unknown ok'"
 }
 
@@ -293,6 +310,7 @@ release() {
     section 6 "$layout" || return
     mail_is_known
     service_state
+    console_and_doctor_run
     watchdog_restarts
     bad_configuration_stays_down
     a_dead_machine_pages_and_is_replaced

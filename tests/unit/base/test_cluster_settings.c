@@ -16,6 +16,9 @@ static void every_row_is_found_by_its_key_and_takes_its_default(void)
         CHECK(row->row.fallback != NULL && row->row.help[0] != '\0' && row->effect[0] != '\0');
         CHECK_OK(cluster_setting_check(row, row->row.fallback, &s, &e));
         CHECK_STR_EQ(setting_value_format(&row->row, &s, text, sizeof(text)), row->row.fallback);
+        if (row->row.type == SETTING_TYPE_STRING || strcmp(key, "mail.domains") == 0) {
+            continue; /* any word will do */
+        }
         CHECK(cluster_setting_check(row, "nonsense", NULL, &e) != OK && e.text[0] != '\0');
         if (row->row.type != SETTING_TYPE_BOOLEAN && row->row.type != SETTING_TYPE_LIST &&
             row->row.type != SETTING_TYPE_CHOICE) {

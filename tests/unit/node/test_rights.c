@@ -4,6 +4,7 @@
 #include "tests/lib/rights_table.h"
 
 #include "node/rights.h"
+#include "proto/journal.h"
 
 static const struct asker askers[RIGHTS_COLUMNS] = {
     [RIGHTS_HOST_OWN] = {{.kind = TLS_HOST, .name = "mx1", .site = "beijing", .store = "store1"},
@@ -132,6 +133,23 @@ static void a_host_reads_a_user_only_by_its_store(void)
     CHECK(reader == NULL);
 }
 
+static void of_the_dictionary_a_viewer_reads_only_the_journal(void)
+{
+    char journal[] = JOURNAL, longer[] = JOURNAL "s", user[] = "anna";
+    Mq__Query q = MQ__QUERY__INIT;
+    Mq__QueryDict dict = MQ__QUERY_DICT__INIT;
+    const char *reader = NULL;
+    q.body_case = MQ__QUERY__BODY_DICT;
+    q.dict = &dict;
+    dict.namespace_ = longer;
+    CHECK_EQ(rights_query(&askers[RIGHTS_VIEWER], &q, &reader, NULL), STATUS_DENIED);
+    dict.namespace_ = journal;
+    CHECK_OK(rights_query(&askers[RIGHTS_VIEWER], &q, &reader, NULL));
+    CHECK_EQ(rights_query(&askers[RIGHTS_HOST_OWN], &q, &reader, NULL), STATUS_DENIED);
+    dict.user = user;
+    CHECK_EQ(rights_query(&askers[RIGHTS_VIEWER], &q, &reader, NULL), STATUS_DENIED);
+}
+
 /* Whoever stole a node's key reads and commands nothing as a client. */
 static void a_node_s_certificate_is_good_only_between_nodes(void)
 {
@@ -159,6 +177,7 @@ CHECK_MAIN
     RUN(the_document_has_no_other_rows);
     RUN(a_certificate_without_a_store_speaks_for_none);
     RUN(a_host_reads_a_user_only_by_its_store);
+    RUN(of_the_dictionary_a_viewer_reads_only_the_journal);
     RUN(the_lease_of_a_queue_says_not_where_the_store_of_another_host_stands);
     RUN(a_node_s_certificate_is_good_only_between_nodes);
 }

@@ -1,0 +1,182 @@
+"""`clusterctl doctor` finds nothing in a healthy lab, and each check finds a planted fault."""
+import json
+import shutil
+
+import pytest
+
+from lib.cluster import EXIT_YELLOW, THREE_NODES, ini
+from lib.console import start_sites
+from lib.dns import NameServer
+from lib.dovecot import with_attributes
+from lib.lab import Process, run
+from lib.pager import Pager
+from lib.wait import eventually
+
+ANNA, BO, GHOST = "anna@beijing.test", "bo@shanghai.test", "ghost@beijing.test"
+OF_TIME = {"node-certificates", "host-certificates", "own-certificate", "backup", "drill",
+           "read-back"}
+OF_DNS = {"addresses", "mx", "spf", "ptr"}
+OF_A_SICK_LAB = {"directory", "smtp", "held", "feeds", "links", "nodes", "leaders", "site-loss",
+                 "quorum"}
+OF_A_BAD_CLUSTER = {"voters", "witness", "durability", "versions", "settings", "clocks",
+                    "node-disks", "syncs", "latency", "names", "domains", "pager", "replicas"}
+OF_BAD_STORES = {"partners", "copy-lag", "failover", "probes", "queues", "mail-disks", "users",
+                 "format", "namespaces", "plugins", "room", "retention", "doveadm", "dovecot"}
+pytestmark = pytest.mark.root
+
+
+def checks(cluster, *words):
+    done = cluster.ctl(f"doctor -o json {' '.join(words)}", code=None)
+    return json.loads(done.stdout)["data"]["checks"]
+
+
+def failed(rows):
+    return {row["check"] for row in rows if row["result"] == "failed"}
+
+
+def finds(cluster, names, result="failed"):
+    """Waits until each of these checks has had this result once."""
+    __tracebackhide__ = True
+    left = set(names)
+
+    def look():
+        left.difference_update(row["check"] for row in checks(cluster, *sorted(left)[:30])
+                               if row["result"] == result)
+        return sorted(left)
+    eventually(look, equals=[])
+
+
+def small_disk(lab, path):
+    """Puts a file system there. Returns a function that leaves only 8 MiB of it free."""
+    def fill():
+        run("fallocate", "-l", "100M", path / "big")
+        run("mount", "-o", f"remount,size={shutil.disk_usage(path).used + (8 << 20)}", path)
+
+    path.mkdir(exist_ok=True)
+    owner = path.stat()
+    run("mount", "-t", "tmpfs", "-o", f"size=2g,uid={owner.st_uid},mode={owner.st_mode:o}",
+        "none", path)
+    lab.cleanups.append(lambda: run("umount", "-l", path))
+    return fill
+
+
+@pytest.mark.seconds(200)
+def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shanghai, cluster, ledger,
+                                                          build, full):
+    dns, lab = NameServer(cluster), cluster.lab
+    start_sites(sites, ANNA, BO, build=build.release, delay_ms=0, format="maildir",
+                settings=Pager(lab).settings)
+    dns.tell_cluster()
+    ledger.client(ANNA).gets_files(at=beijing, count=30)
+    ledger.client(BO).appends(at=shanghai)
+    sites.wait_until_read_back(BO)
+    cluster.ctl(f"snapshot save {lab.dir}/backup")
+    eventually(lambda: cluster.ctl(f"drill {BO} --plan"))
+    cluster.change(f"drill {BO}", confirm=BO)
+    rows = checks(cluster)
+    finds(cluster, {row["check"] for row in rows}, "ok")
+    if full:  # on a busy machine one of the checks that judge a time is nearly always late
+        print(eventually(lambda: cluster.ctl("doctor -v")).stdout)
+    assert all(row["value"] and row["limit"] and row["cure"] for row in rows) and len(rows) >= 32
+    assert {row["check"] for row in rows} == (OF_TIME | OF_DNS | OF_A_SICK_LAB | OF_A_BAD_CLUSTER
+                                              | OF_BAD_STORES)
+
+    print("Time passes.")
+    for days, late in (3, {"backup"}), (89, {"backup", "read-back"}), (800, OF_TIME):
+        done = run("faketime", "-f", f"+{days}d", build.gcc / "bin/clusterctl", "-o", "json",
+                   "doctor", *OF_TIME, "--config", cluster.dir / "operator/clusterctl.conf",
+                   code=EXIT_YELLOW)
+        assert failed(json.loads(done.stdout)["data"]["checks"]) == late
+
+    print("The DNS changes.")
+    for record, more, names in (
+            ("mx-host=shanghai.test,mx.beijing", (), {"mx"}),
+            ("txt-record=spf", ["txt-record=spf.beijing.test,v=spf1 ip4:192.0.2.26 -all"], {"spf"}),
+            ("host-record=mx.beijing", (), {"addresses"}),
+            ("host-record=mx.beijing", ["address=/mx.beijing.test/192.0.2.25"], {"ptr"})):
+        dns.start(without=record, more=more)
+        assert failed(checks(cluster, "dns")) == names
+    print(cluster.ctl("doctor", code=EXIT_YELLOW).stdout)
+
+    print("An accepted finding is silent until it changes, and a change is an event.")
+    assert "you have accepted 1" in cluster.screen("doctor dns --accept", code=0)
+    cluster.ctl("doctor dns --event")
+    assert "MQ-EVENT-DOCTOR" not in cluster.screen("events")
+    dns.start(without="mx-host=shanghai.test,mx.beijing")
+    run(*cluster.wrapper, lab.build / "bin/clusterctl", "--config",
+        cluster.dir / "console/console.conf", "doctor", "dns", "--event", code=EXIT_YELLOW)
+    assert "Worse: mx. Better: ptr" in cluster.screen("events")
+    dns.kill()
+    assert {row["check"] for row in checks(cluster, *OF_DNS) if row["result"] == "ok"} == set()
+
+    print("One thing after the other breaks.")
+    cluster.ctl("pause")
+    with beijing.dovecot.users_file.open("a") as names:  # the user database has lost this user
+        names.write(f"{GHOST}\n")
+    shanghai.postfix.kill()
+    beijing.loses_message_files(ANNA)
+    finds(cluster, {"directory", "smtp", "held"})
+    sites.link.cut("*wit1*sh1*")
+    sites.link.cut("*sh1*wit1*")
+    finds(cluster, {"links"})
+    sites.link.heal()
+    beijing.burn()
+    finds(cluster, {"nodes", "leaders", "site-loss", "feeds"})
+    cluster.nodes["wit1"].kill()
+    finds(cluster, {"quorum"})
+
+
+@pytest.mark.seconds(60)
+def test_a_badly_built_cluster(cluster, link, build):
+    lab = cluster.lab
+    NameServer(cluster)
+    cluster.create({**THREE_NODES, "wit1": "beijing", "wit2": "witness"}, link=link,
+                   roles={"wit1": "witness"})
+    nodes = cluster.nodes
+    with (nodes["sh1"].dir / "mailquorumd.conf").open("a") as config:
+        config.write(ini({"limits.node_requests_max": 9999}))
+    fill = small_disk(lab, nodes["wit2"].dir / "data")
+    link.start()
+    nodes["bj1"].start()
+    nodes["wit1"].start()
+    nodes["sh1"].spawn(lab.build / "next/mailquorumd", "--config",
+                       nodes["sh1"].dir / "mailquorumd.conf")
+    nodes["wit2"].spawn("env", "FAKETIME_DONT_FAKE_MONOTONIC=1", "faketime", "-f", "+2s",
+                        build.gcc / "bin/mailquorumd", "--config",
+                        nodes["wit2"].dir / "mailquorumd.conf")
+    cluster.wait_until_whole()
+    cluster.change("shard set mail-beijing --durability majority", confirm="mail-beijing")
+    cluster.change("config set copy.to beijing=shanghai@gone.test:7411", confirm="copy.to")
+    finds(cluster, OF_A_BAD_CLUSTER - {"node-disks", "syncs", "latency", "replicas"})
+    link.command("delay 70", "*wit2*")
+    finds(cluster, {"latency"})
+    print(cluster.ctl("doctor", code=EXIT_YELLOW).stdout)
+    slow_disk = Process(lab, "strace")
+    slow_disk.spawn("strace", "-f", "-o", "/dev/null", "-p", nodes["wit1"].pid, "-e",
+                    "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=8s")
+    for name in "syncs", "replicas":
+        eventually(lambda: cluster.ctl("dict set prefs a b") and failed(checks(cluster, name)))
+    slow_disk.kill()
+    fill()
+    finds(cluster, {"node-disks"})
+
+
+@pytest.mark.seconds(40)
+def test_two_mail_hosts_that_do_not_fit(sites, beijing, shanghai, cluster):
+    copy = shanghai.dovecot
+    copy.version, copy.before_start = beijing.dovecot.version, lambda: None
+    beijing.dovecot.config.append(with_attributes)
+    beijing.dovecot.users = [GHOST]
+    copy.config += ["namespace inbox {\n  separator = .\n}",
+                    "service doveadm {\n  inet_listener doveadm {\n"
+                    f"    port = {cluster.lab.port()}\n  }}\n}}",
+                    {"2.3": "mail_location = maildir:~/Maildir:INDEX=MEMORY",
+                     "2.4": "mail_index_path = MEMORY"}[copy.version]]
+    small_disk(cluster.lab, copy.homes)()
+    sites.start(ANNA, format="maildir", paired=False, nodes=THREE_NODES)
+    cluster.change("config set copy.delay_max 1s", confirm="copy.delay_max")
+    beijing.dovecot.write_file(ANNA, "", b"Subject: large\n\n" + b"0123456789abcde\n" * 600000)
+    finds(cluster, OF_BAD_STORES - {"dovecot"})
+    print(cluster.ctl("doctor stores", code=EXIT_YELLOW).stdout)
+    shanghai.feed.stop()
+    finds(cluster, {"dovecot"})
