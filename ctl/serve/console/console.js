@@ -455,7 +455,9 @@ async function loadPage(searches) {
 }
 
 function open() {
-  [...answers.keys()].filter(path => path.includes('?')).forEach(path => answers.delete(path));
+  const [name, argument] = route(), needed = pages[name][1](argument);
+  [...answers.keys()].filter(path => path.includes('?') && !needed.includes(path))
+    .forEach(path => answers.delete(path));
   draw();
   return loadPage(true);
 }

@@ -33,6 +33,12 @@ def visit_all(browser, moment, **texts):
     assert browser.errors() == []
 
 
+def tab_to(browser, key, value):
+    """Presses the tab key until the element in focus has this property."""
+    eventually(lambda: ActionChains(browser.driver).send_keys(Keys.TAB).perform()
+               or browser.js(f"document.activeElement.{key}"), equals=value)
+
+
 def follows_status(browser, cluster, severity, words, full):
     """The page has the verdict at most 5 s after `status` has it."""
     def in_status():
@@ -77,15 +83,14 @@ def test_each_page_is_true_in_each_situation(sites, beijing, shanghai, cluster, 
 
     print("The keyboard alone leads to a user.")
     browser.driver.get(browser.url)
-    ActionChains(browser.driver).send_keys(Keys.TAB * 2, Keys.ENTER).perform()
-    browser.shows("users", BO)
-    ActionChains(browser.driver).send_keys(Keys.TAB).perform()
-    while browser.js("document.activeElement.id") != "name":
-        ActionChains(browser.driver).send_keys(Keys.TAB).perform()
+    tab_to(browser, "hash", "#/users")
+    ActionChains(browser.driver).send_keys(Keys.ENTER).perform()
+    eventually(lambda: BO in browser.text())
+    tab_to(browser, "id", "name")
     ActionChains(browser.driver).send_keys("a").perform()
     eventually(lambda: ANNA in browser.text() and BO not in browser.text())
-    ActionChains(browser.driver).send_keys(Keys.TAB * 2, Keys.ENTER).perform()
-    assert quote(ANNA) in browser.driver.current_url
+    tab_to(browser, "hash", f"#/users/{quote(ANNA)}")
+    ActionChains(browser.driver).send_keys(Keys.ENTER).perform()
     eventually(lambda: "has the home beijing" in browser.text() and SCRIPT in browser.text()
                or browser.text(), equals=True)
     assert browser.js("document.querySelector('#page img, #page svg') ?? window.hacked") is None

@@ -117,8 +117,8 @@ def test_a_fire_from_its_first_second_to_the_signature(sites, beijing, shanghai,
     cluster.change("config set copy.delay_max default", confirm="copy.delay_max")
     sites.wait_until_read_back(BO)
 
-    reports = cluster.lab.dir / "reports"
-    eventually(lambda: cluster.ctl(f"incident close --name 'Li Wei' --out {reports}"))
+    reports = cluster.lab.dir / "reports"  # the restarts of Postfix may have been incidents, too
+    eventually(lambda: cluster.ctl(f"incident close {number} --name 'Li Wei' --out {reports}"))
     report = (reports / f"incident-{number}.txt").read_text()
     print(report)
     assert all(text in report for text in ("signed by Li Wei", "50 of 50", "at most 2 messages"))
