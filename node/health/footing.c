@@ -236,6 +236,14 @@ static void no_leader(const struct observation *o, const struct group *g, bool l
     lost_next(o, g->first, &t);
     finding_avoid(at, &t);
     sentence_add(&t, "empty a data directory, because a node without its log cannot help");
+    /* A majority is heard, but cannot confirm a view. To ask again would not help. */
+    bool explains = g->first->shard == SHARD_DIRECTORY && observation_majority_heard(o);
+    for (struct finding *x = f->items; explains && x < f->items + f->n; x++) {
+        if (x->kind == FINDING_NO_QUORUM && x->next[0] != '\0') {
+            memcpy(x->next, at->next, sizeof(x->next));
+            memcpy(x->avoid, at->avoid, sizeof(x->avoid));
+        }
+    }
 }
 
 static void margin(const struct observation *o, const struct group *g, bool any, struct findings *f)

@@ -134,11 +134,13 @@ check what_is_acknowledged_in_one_site "$TOOLS/writer" --nodes "$(cluster_addres
     "$CLUSTER_CA" --cert "$CLUSTER_CERT" --key "$CLUSTER_KEY" --user anna --fill 100000 --value 200
 check is_said_to_be_there_alone shows 20 10 bj1,wit1 -- \
     'survives the loss of site shanghai, but NOT of site beijing or witness' \
-    'ORANGE SOLE_SITE: beijing alone holds [0-9]+ entr(y|ies) of mail-beijing' \
+    'ORANGE SOLE_SITE: beijing alone holds (up to )?[0-9]+ entr(y|ies) of (directory )?mail-beijing' \
     'do not: stop nodes of beijing'
 cluster_kill bj1 bj2
-check nobody_promises_that_nothing_is_lost shows 30 11 sh1,sh2,wit1 -- \
-    '^RED QUORUM_LOST: no quorum for mail-beijing: ' \
+# The cut is an incident. If its first entries have left the witness, the directory stands too.
+check nobody_promises_that_nothing_is_lost shows 30 '11|12' sh1,sh2,wit1 -- \
+    '^RED (QUORUM_LOST|NO_QUORUM).* next: bring back at least 1 of bj1 bj2. Only their disks may' \
+    'RED QUORUM_LOST: no quorum for (directory )?mail-beijing: ' \
     'next: bring back at least 1 of bj1 bj2. Only their disks may have what sh1 sh2 must fetch'
 cluster_link '* heal'
 cluster_start bj1 # one of its disks is enough
