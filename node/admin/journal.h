@@ -15,7 +15,8 @@
 #define JOURNAL_STEP_MS   1000u
 #define JOURNAL_MARGIN_MS 30000u /* a timeline begins so much earlier, and ends so much later */
 #define JOURNAL_DARK_MS   10000u /* so long without a leader of the directory is an incident */
-/* Of one node in one incident. Commands and failovers count apart, so no flood hides them. */
+/* A node writes at most so many events into one incident. Commands and failovers have a count of
+ * their own, so a flood of other events cannot hide them. */
 #define JOURNAL_EVENTS_MAX 200u
 
 struct service;
