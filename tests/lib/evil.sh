@@ -29,7 +29,8 @@ evil_commands_() {
     local line name
     printf '%s\n' status 'status --local' members shards lag 'lag --eta' 'explain mail' events verify \
         'mailbox list anna' 'feed list' 'feed show' 'store list' 'report lost-site beijing' 'queue list' 'queue list mx1' \
-        'queue show mx1 E1' 'queue show mx1 E30' 'op list' 'config get' 'doctor settings' 'complete -- explain' | tr ' ' '\t'
+        'queue show mx1 E1' 'queue show mx1 E30' 'op list' 'config get' 'doctor settings' \
+        'complete -- explain' | tr ' ' '\t'
     while IFS= read -r line; do
         printf -v name %b "$line"
         [[ $name != *[$'\n\t']* ]] || continue

@@ -125,7 +125,8 @@ enveloped() {
         [[ $({ ctl $command -o ndjson || true; } | wc -l) -eq 1 ]] || { echo "$command: not one line"; return 1; }
     done <<<"$views"
 }
-views=$'status\nmembers\nshards\nlag\nverify\nuser show anna\nmailbox list anna\nevents\nconfig get\ndoctor settings\nop list\nfeed list'
+views=$'status\nmembers\nshards\nlag\nverify\nuser show anna\nmailbox list anna\nevents'
+views+=$'\nconfig get\ndoctor settings\nop list\nfeed list'
 check json_is_the_envelope_and_ndjson_one_line enveloped
 narrow() {
     local command
@@ -246,14 +247,20 @@ check a_plan_is_carried_out ctl config set raft.preference no --apply "$hash" --
 check a_plan_is_carried_out_once ends 21 "$CTL" --config "$CLUSTER_CONF" config set raft.preference no --apply "$hash" --reason CHG-90
 kept() { json config get raft.preference | jq -e '.data.settings[0] | .value == "no" and .reason == "CHG-90" and .author != null and .changed != null'; }
 check it_is_kept_with_who_and_why kept
-everywhere() { json doctor settings | jq -e '[.data.settings[] | select(.key == "raft.preference" and .running == "no" and .file == "yes")] | length == 3'; }
+everywhere() {
+    json doctor settings | jq -e '[.data.settings[] |
+        select(.key == "raft.preference" and .running == "no" and .file == "yes")] | length == 3'
+}
 check every_node_runs_with_it until_ 20 everywhere
 check events_tell_who_changed_it_and_why has_event MQ-EVENT-SETTING CHG-90
 cluster_kill "$third"
 check another_is_changed_meanwhile ctl config set limits.node_requests_max 9999 --confirm limits.node_requests_max --reason CHG-91
 cluster_start "$third"
 check the_cluster_is_whole_again cluster_wait 60
-caught_up() { json doctor settings --node "$third" | jq -e '[.data.settings[] | select(.key == "limits.node_requests_max" and .running == "9999")] | length == 1'; }
+caught_up() {
+    json doctor settings --node "$third" | jq -e '[.data.settings[] |
+        select(.key == "limits.node_requests_max" and .running == "9999")] | length == 1'
+}
 check a_node_that_was_away_takes_it_up until_ 20 caught_up
 level() {
     ends 20 "$CTL" --config "$CLUSTER_CONF" config set cluster.feature_level 1 --plan 2>"$MQ_TMP/err" &&

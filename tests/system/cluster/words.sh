@@ -134,7 +134,8 @@ check what_is_acknowledged_in_one_site "$TOOLS/writer" --nodes "$(cluster_addres
     "$CLUSTER_CA" --cert "$CLUSTER_CERT" --key "$CLUSTER_KEY" --user anna --fill 100000 --value 200
 check is_said_to_be_there_alone shows 20 10 bj1,wit1 -- \
     'survives the loss of site shanghai, but NOT of site beijing or witness' \
-    'ORANGE SOLE_SITE: beijing alone holds (up to )?[0-9]+ entr(y|ies) of (directory )?mail-beijing' \
+    "ORANGE SOLE_SITE: beijing alone holds (up to )?[0-9]+ entr(y|ies) \
+of (directory )?mail-beijing" \
     'do not: stop nodes of beijing'
 cluster_kill bj1 bj2
 # The cut is an incident. If its first entries have left the witness, the directory stands too.

@@ -159,7 +159,8 @@ table() { # the words of each command that asks a cluster, as clusterctl knows t
         verbs=$("$CLUSTER_BIN/clusterctl" complete "$noun" '' | cut -f1)
         while read -r verb; do echo "$noun${verb:+ $verb}"; done <<<"$verbs"
     done |
-        grep -vE '^(init|serve|recover|join.*|help.*|completion .*|cert .*|snapshot (inspect|restore))$'
+        grep -vE -e '^(init|serve|recover|join.*|help.*|completion .*|cert .*)$' \
+            -e '^snapshot (inspect|restore)$'
 }
 while read -r words; do
     grep -qE "^$words( |\$)" "$MQ_TMP/commands" || complain "clusterctl $words is not tried here"

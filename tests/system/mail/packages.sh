@@ -167,10 +167,12 @@ service_state() {
 # The first block of docs/monitoring.md.
 console_and_doctor_run() {
     [[ -n $SYSTEMD ]] || return 0
-    on admin "cd /srv/mailquorum && $(awk '/^```$/ {exit} in_block; /^```sh/ {in_block=1}' docs/monitoring.md)" ||
+    on admin "cd /srv/mailquorum &&
+        $(awk '/^```$/ {exit} in_block; /^```sh/ {in_block=1}' docs/monitoring.md)" ||
         { fail "the console does not start"; return; }
     has() {
-        on bj1 "bash -c 'exec 3<>/dev/tcp/127.0.0.1/7480; printf \"GET $1 HTTP/1.0\r\n\r\n\" >&3; cat <&3'" |
+        on bj1 "bash -c 'exec 3<>/dev/tcp/127.0.0.1/7480
+            printf \"GET $1 HTTP/1.0\r\n\r\n\" >&3; cat <&3'" |
             grep "$2" >/dev/null
     }
     eventually 60 has /metrics '^mailquorum_up 1' && eventually 60 has /v1/doctor 'checks passed' ||
