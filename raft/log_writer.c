@@ -118,19 +118,23 @@ static uint32_t count_fitting(struct log *l, uint64_t room, uint64_t *out_bytes)
     return n;
 }
 
-/* True for a quiet shard with few entries, all in older segments: the head carries them. */
+/* True for a quiet shard with few entries, all in older segments: the head carries them.
+ *
+ * The directory may use half of the room. A cut link writes an incident into it, and the witness
+ * must keep these entries also after the mail of the other shards has filled its log. */
 static bool can_carry(const struct log *l, const struct log_shard *s, uint32_t room,
                       uint32_t *out_bytes)
 {
     if (s->last_sequence != s->written.last_sequence || s->written.first > s->written.last ||
         s->written.first_segment >= l->current->number || s->ring.first != s->written.first ||
-        log_ring_last(&s->ring) != s->written.last || s->ring.count > CARRY_ENTRIES_MAX) {
+        log_ring_last(&s->ring) != s->written.last) {
         return false;
     }
     uint32_t bytes = 0;
     for (uint64_t i = s->ring.first; i <= s->written.last; i++) {
         bytes += log_record_size(log_ring_find(&s->ring, i)->entry.size);
-        if (bytes > CARRY_BYTES_MAX || bytes > room) {
+        bool few = s->ring.count <= CARRY_ENTRIES_MAX && bytes <= CARRY_BYTES_MAX;
+        if (bytes > (few ? room : s->id == SHARD_DIRECTORY ? room / 2 : 0)) {
             return false;
         }
     }

@@ -11,7 +11,9 @@ source tests/lib/suite.sh
 suite_begin words cluster_cleanup
 
 cluster_init "$MQ_TMP" five || exit 1
-cluster_set all raft 'segment_bytes = 4MB' 'log_retain = 3MB' 'witness_log = 3MB' # it soon cuts what a site behind a cut link lacks
+# The witness soon cuts what a site behind a cut link lacks. Its log has two segments or more, as in
+# a real cluster.
+cluster_set all raft 'segment_bytes = 4MB' 'log_retain = 3MB' 'witness_log = 9MB'
 cluster_links "$TOOLS/linkproxy" "$MQ_TMP" || exit 1
 # between A B VERB: both links of two nodes
 between() { cluster_link "$1-$2 $3" "$2-$1 $3"; }
@@ -130,18 +132,18 @@ check healed_all_is_whole whole sh1
 # ---- ... for longer than the witness keeps what one of them lacks, and then the other burns ----
 cluster_user anna mail-beijing || exit 1
 for a in bj1 bj2; do for b in sh1 sh2; do between $a $b cut; done; done
+# Shanghai lacks the incident in the directory. The witness must not cut it with the mail.
+check the_second_cut_is_named shows 30 10 bj1,wit1 -- '^ORANGE .*no connection between'
+check and_it_is_an_incident says 30 0 bj1 incident show -- 'has been open for'
 check what_is_acknowledged_in_one_site "$TOOLS/writer" --nodes "$(cluster_address bj1 bj2)" --ca \
     "$CLUSTER_CA" --cert "$CLUSTER_CERT" --key "$CLUSTER_KEY" --user anna --fill 100000 --value 200
 check is_said_to_be_there_alone shows 20 10 bj1,wit1 -- \
     'survives the loss of site shanghai, but NOT of site beijing or witness' \
-    "ORANGE SOLE_SITE: beijing alone holds (up to )?[0-9]+ entr(y|ies) \
-of (directory )?mail-beijing" \
+    'ORANGE SOLE_SITE: beijing alone holds [0-9]+ entr(y|ies) of mail-beijing' \
     'do not: stop nodes of beijing'
 cluster_kill bj1 bj2
-# The cut is an incident. If its first entries have left the witness, the directory stands too.
-check nobody_promises_that_nothing_is_lost shows 30 '11|12' sh1,sh2,wit1 -- \
-    '^RED (QUORUM_LOST|NO_QUORUM).* next: bring back at least 1 of bj1 bj2. Only their disks may' \
-    'RED QUORUM_LOST: no quorum for (directory )?mail-beijing: ' \
+check nobody_promises_that_nothing_is_lost shows 30 11 sh1,sh2,wit1 -- \
+    '^RED QUORUM_LOST: no quorum for mail-beijing: ' \
     'next: bring back at least 1 of bj1 bj2. Only their disks may have what sh1 sh2 must fetch'
 cluster_link '* heal'
 cluster_start bj1 # one of its disks is enough

@@ -167,6 +167,34 @@ static void a_quiet_shard_with_few_entries_is_carried_by_the_heads(void)
     rig_deinit(&r);
 }
 
+/* Returns the bytes that these entries hold back after another shard has filled many segments. */
+static uint64_t held_by_directory(uint32_t entries_n)
+{
+    struct rig r;
+    rig_init(&r, 1);
+    rig_open(&r);
+    rig_put(&r, 3, 1, 0);
+    rig_put(&r, SHARD_DIRECTORY, 1, 0);
+    rig_append(&r, SHARD_DIRECTORY, 1, entries_n, 1, 20);
+    rig_flush(&r);
+    for (uint64_t index = 1; index < 240; index += 4) {
+        rig_append(&r, 3, index, 4, 1, 1000);
+        rig_flush(&r);
+        rig_checkpoint(&r, 3, index + 2);
+    }
+    uint64_t held_bytes = log_held_bytes(r.log, SHARD_DIRECTORY, 0, entries_n);
+    rig_power_cut(&r, 2);
+    rig_check_entries(&r, SHARD_DIRECTORY, 1, entries_n);
+    rig_deinit(&r);
+    return held_bytes;
+}
+
+static void the_heads_carry_more_entries_of_the_directory(void)
+{
+    CHECK(held_by_directory(40) <= RIG_SEGMENT);
+    CHECK(held_by_directory(64) > 2 * RIG_SEGMENT);
+}
+
 static void a_shard_that_holds_segments_back_is_asked_for_a_checkpoint(void)
 {
     struct rig r;
@@ -596,6 +624,7 @@ CHECK_MAIN
     RUN(an_install_replaces_state_and_entries_in_one_record);
     RUN(segments_are_reused_when_no_shard_needs_them);
     RUN(a_quiet_shard_with_few_entries_is_carried_by_the_heads);
+    RUN(the_heads_carry_more_entries_of_the_directory);
     RUN(a_shard_that_holds_segments_back_is_asked_for_a_checkpoint);
     RUN(a_cut_waits_for_the_state_that_allows_it);
     RUN(old_entries_leave_the_cache_and_are_read_back);
