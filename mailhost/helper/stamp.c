@@ -70,8 +70,9 @@ static char *ask_top(struct doveadm_server *s, const char *type, const char *pre
 static bool has_inbox(struct doveadm_server *s, const char *top)
 {
     size_t n = strlen(top);
-    const char *path =
-        doveadm_server_run(s, WORDS("mailbox path", "INBOX")) ? doveadm_server_value(s) : NULL;
+    const char *path = doveadm_server_run(s, WORDS("mailbox path", "-t", "mailbox", "INBOX"))
+                           ? doveadm_server_value(s)
+                           : NULL;
     return path != NULL && strncmp(path, top, n) == 0 && (path[n] == '\0' || path[n] == '/');
 }
 

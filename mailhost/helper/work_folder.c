@@ -253,8 +253,8 @@ static bool move_children(struct doveadm_server *s, char separator, const char *
 static bool replace(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
                     const char *name)
 {
-    struct folder_name from = ask(s, WORDS("mailbox path", "--", staged));
-    struct folder_name to = ask(s, WORDS("mailbox path", "--", name));
+    struct folder_name from = ask(s, WORDS("mailbox path", "-t", "mailbox", "--", staged));
+    struct folder_name to = ask(s, WORDS("mailbox path", "-t", "mailbox", "--", name));
     if (strcmp(name, "INBOX") == 0 && maildir_exists(from.text)) {
         struct folder_name from_control =
             ask(s, WORDS("mailbox path", "-t", "control", "--", staged));

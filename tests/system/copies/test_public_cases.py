@@ -9,7 +9,7 @@ import pytest
 
 from lib import repairs
 from lib.cluster import THREE_NODES
-from lib.dovecot import IS_ROOT, OWNER
+from lib.dovecot import IS_ROOT, OWNER, with_indexes_apart
 from lib.lab import run
 from lib.wait import eventually
 
@@ -68,11 +68,6 @@ def with_attachments_apart(dovecot):
     return by_version(f"mail_attachment_dir = {path}\nmail_attachment_min_size = 1",
                       f"mail_ext_attachment_path = {path}\nmail_ext_attachment_min_size = 1\n"
                       "mail_ext_attachment {\n  fs posix {\n  }\n}")(dovecot)
-
-
-def with_indexes_apart(dovecot):
-    return by_version(f"mail_location = {dovecot.format}:~/Maildir:INDEX=~/index:CONTROL=~/control",
-                      "mail_index_path = ~/index\nmail_control_path = ~/control")(dovecot)
 
 
 WORK = {

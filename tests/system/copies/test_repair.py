@@ -3,7 +3,7 @@ import pytest
 
 from lib import repairs
 from lib.cluster import THREE_NODES
-from lib.dovecot import with_attributes
+from lib.dovecot import with_attributes, with_indexes_apart
 from lib.lab import run as run_program
 from lib.repairs import crash_feed_at_work, listing, mail_keeps_coming
 from lib.wait import eventually
@@ -186,6 +186,7 @@ def begin_a_swap_that_fails(sites, anna, full):
 
 @pytest.mark.seconds(45)
 def test_a_swap_that_fails_half_way_is_finished_later(sites, cluster, ledger, anna, full):
+    sites.shanghai.dovecot.config.append(with_indexes_apart)
     obstacle = begin_a_swap_that_fails(sites, anna, full)
     for site in sites:
         site.feed.crash()

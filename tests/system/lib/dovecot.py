@@ -259,6 +259,11 @@ def passwd_file(dovecot, kinds=("passdb", "userdb")):
     return "".join(block.format(kind, dovecot.dir / "passwd") for kind in kinds)
 
 
+def with_indexes_apart(dovecot):
+    return {"2.3": f"mail_location = {dovecot.format}:~/Maildir:INDEX=~/index:CONTROL=~/control",
+            "2.4": "mail_index_path = ~/index\nmail_control_path = ~/control"}[dovecot.version]
+
+
 def with_attributes(dovecot):
     """Switches on Sieve scripts, METADATA and ACLs."""
     return {"2.3": """

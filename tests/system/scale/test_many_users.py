@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from lib.dovecot import versions
+from lib.dovecot import versions, with_indexes_apart
 from lib.feed import Feed
 from lib.lab import run
 from lib.measure import (change_flags, clients_change_flags, copy_delays, peak_memory_kib,
@@ -89,7 +89,7 @@ def restart_costs_no_run(sites, end=Feed.stop, seconds=60):
 
 
 @pytest.mark.seconds(60, full=4000)
-def test_many_users_stay_in_step_and_rest_costs_little(sites, beijing, shanghai, full):
+def test_many_users_stay_in_step_and_rest_costs_little(sites, beijing, shanghai, full, seed):
     users = [f"u{n}@beijing.test" for n in range(int(os.environ.get("MQ_USERS", 10000))
                                                  if full else 56)]
     for user in users:
@@ -98,6 +98,8 @@ def test_many_users_stay_in_step_and_rest_costs_little(sites, beijing, shanghai,
     # Another version runs here only through a wrapper, which makes each program much dearer.
     beijing.dovecot.version = shanghai.dovecot.version = versions()[0]
     programs = Programs(beijing)
+    if seed % 2 and not full:
+        beijing.dovecot.config.append(with_indexes_apart)
     sites.start(*users, format="maildir", delay_ms=15,
                 feed={"dovecot.sweep_interval": "10s", "feed.lease_ttl": "15s"} if full else
                 {"dovecot.sweep_cpu": 50})
