@@ -176,7 +176,7 @@ enum status clients_open(struct clients *c, const struct sockaddr *address, int 
     evhttp_set_bevcb(c->http, on_accepted, c);
     evhttp_set_max_headers_size(c->http, HEADER_BYTES_MAX);
     evhttp_set_max_body_size(c->http, 0);
-    evhttp_set_allowed_methods(c->http, EVHTTP_REQ_GET);
+    evhttp_set_allowed_methods(c->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD);
     if (evhttp_bind_listener(c->http, c->listener) == NULL) {
         evconnlistener_free(c->listener);
         return STATUS_NO_MEMORY;

@@ -68,6 +68,10 @@ static void send_body(struct evhttp_request *r, int code, const char *type)
         (void)evhttp_add_header(headers, always[i][0], always[i][1]);
     }
     (void)evhttp_add_header(headers, "Content-Type", type);
+    if (evhttp_request_get_command(r) == EVHTTP_REQ_HEAD) { /* libevent 2.1 would send the body */
+        struct evbuffer *body = evhttp_request_get_output_buffer(r);
+        (void)evbuffer_drain(body, evbuffer_get_length(body));
+    }
     evhttp_send_reply(r, code, NULL, NULL);
 }
 

@@ -88,6 +88,10 @@ def test_consoles_and_scrapes_add_no_request(cluster, full):
     answer = eventually(lambda: console.ask("home?user=--help"))
     assert answer["kind"] == "error" and "--help" in answer["summary"]
     assert [console.get(path)[0] for path in ("/v1/status?x=1", "/v1/../etc/passwd")] == [400, 404]
+    with socket.create_connection(("127.0.0.1", console.port)) as client:
+        client.sendall(b"HEAD /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n")
+        head, _, body = client.makefile("rb").read().partition(b"\r\n\r\n")
+    assert head.startswith(b"HTTP/1.0 200") and body == b""
     assert console.get("/v1/status", {"Host": "evil.example"})[0] == 403
     assert console.stop() == 0
 
