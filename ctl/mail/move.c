@@ -51,6 +51,7 @@ struct move {
     struct store_ages ages;
     const char *site; /* of a failback: only its users go; else "" */
     bool is_site;     /* the argument names one */
+    bool drills;
     struct leg legs[LEGS_MAX];
     unsigned legs_n;
     struct leg *leg;     /* at hand */
@@ -93,8 +94,8 @@ static enum status add_leg(struct move *m, const char *from, const char *to)
     const Mq__FeedStatus *feed = feed_of(m, from);
     to = to != NULL ? to : feed != NULL ? feed->copy_to : "";
     if (to[0] == '\0') {
-        return ctl_refuse(m->c, STATUS_INVALID,
-                          "it is not known which store has the copy. Name it: --to STORE");
+        return ctl_refuse(m->c, STATUS_INVALID, "it is not known which store has the copy. %s",
+                          m->drills ? "See clusterctl doctor partners" : "Name it: --to STORE");
     }
     for (m->leg = m->legs; m->leg < m->legs + m->legs_n; m->leg++) {
         if (strcmp(m->leg->from, from) == 0 && strcmp(m->leg->to, to) == 0) {
@@ -218,8 +219,8 @@ static enum status plan_named(struct move *m, const char *name)
                : m->c->arguments.args_n > 1
                    ? ctl_refuse(m->c, STATUS_NOT_FOUND,
                                 "there is no user %.100s. To move a site or store, name only that "
-                                "one, and the target behind --to",
-                                name)
+                                "one%s",
+                                name, m->drills ? "" : ", and the target behind --to")
                    : store_sums_refuse(m->c, &m->ages.sums, "site, mail store or user", name);
     }
     if (add_leg(m, u.home, m->c->arguments.options.to) != OK) {
@@ -670,6 +671,7 @@ static enum status drill_make(struct plan *p, void *arg)
 {
     struct move *m = arg, *back = NULL;
     bool refused;
+    m->drills = true;
     if (make(p, m) != OK || p->needless) {
         return p->needless ? OK : m->c->error.status;
     }

@@ -1,5 +1,6 @@
 """A fire is one incident with true times. A person closes it, and a drill loses nothing."""
 import contextlib
+import re
 import socket
 import threading
 import time
@@ -127,12 +128,15 @@ def test_a_fire_from_its_first_second_to_the_signature(sites, beijing, shanghai,
     assert cluster.ask("incident list")["incidents"][-number]["state"] == "closed"
 
 
-@pytest.mark.seconds(100, full=400)
+@pytest.mark.seconds(120, full=600)
 def test_a_drill_loses_nothing(sites, beijing, shanghai, cluster, ledger, build, full):
     def mail_goes_on():
         while not done.wait(0.5):
             for client in clients[:5]:
                 client.gets_mail(at=cluster.lab.random.choice([beijing, shanghai]))
+
+    def home_of(user, *keys):
+        return tuple(map(cluster.ask(f"home show {user}").get, keys))
 
     users = [f"u{n}@beijing.test" for n in range(50 if full else 2)]
     clients, done = [ledger.client(user) for user in users], threading.Event()
@@ -141,13 +145,22 @@ def test_a_drill_loses_nothing(sites, beijing, shanghai, cluster, ledger, build,
     for client in clients:
         client.appends(at=door)
     sites.wait_until_read_back(users[-1])
-    assert "none is known" in cluster.screen("doctor drill", code=10)
     for name in "beijing", BO:
         plan = eventually(lambda: cluster.ctl(f"drill {name} --plan -o wide")).stdout
     assert f"clusterctl switchover {BO} --to shanghai" in plan
     sender = threading.Thread(target=mail_goes_on)
     sender.start()
     try:
+        print("A drill is killed half-way, and the operator follows its plan.")
+        undo = re.search(r"half-way: clusterctl (.*)", cluster.ctl("drill beijing --plan").stdout)
+        for there in ["next", "home"] if full else [cluster.lab.random.choice(["next", "home"])]:
+            killed = cluster.background("drill beijing --confirm beijing --reason test")
+            eventually(lambda: "shanghai" in home_of(users[0], there, "home"))
+            killed.kill()
+            cluster.change(undo[1], confirm="beijing")
+            assert {home_of(user, "home", "next") for user in users} == {("beijing", None)}
+        assert "none is known" in cluster.screen("doctor drill", code=10)
+
         began = time.monotonic()
         drill = cluster.ask("drill beijing --confirm beijing --reason test")["drill"]
         assert drill["away_seconds"] + drill["back_seconds"] <= time.monotonic() - began
@@ -157,9 +170,8 @@ def test_a_drill_loses_nothing(sites, beijing, shanghai, cluster, ledger, build,
         done.set()
         sender.join()
     for user in *users, BO:
-        home = cluster.ask(f"home show {user}")
-        assert (home["home"], home["next"]) == (sites.home_of(user).name, None)
-        assert home["generation"] >= 3
+        assert home_of(user, "home", "next") == (sites.home_of(user).name, None)
+        assert home_of(user, "generation")[0] >= 3
     eventually(lambda: ledger.lost(door), equals=[])
     assert ledger.doubled(door) == ledger.renumbered() == ledger.reused_numbers() == []
     cluster.ctl("doctor drill")
