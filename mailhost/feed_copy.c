@@ -649,11 +649,11 @@ void feed_copy_start(struct feed *f)
     f->gate.promises = promises;
     start_moves(f);
     start_lease(f);
+    f->status.probes = &f->probes;
     if (f->once || !f->config.dovecot) {
         return;
     }
     f->status.throttle = &f->copiers[COPY_PARTNER].throttle;
-    f->status.probes = &f->probes;
     f->status.kept_total = &f->gate.kept_total;
     f->status.routes = &f->routes;
     f->status.lease = &f->lease;

@@ -105,7 +105,7 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.scrubbed_ms = n.scrubbed_ms;
     m.host = (char *)c->host;
     m.site = (char *)c->site;
-    m.store = (char *)c->store;
+    m.store = c->dovecot ? (char *)c->store : m.store;
     m.version = version;
     m.started_ms = s->started_ms;
     m.stopping = last;

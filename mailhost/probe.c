@@ -26,8 +26,8 @@ static struct talk dial(const struct probe *p, unsigned port)
 {
     const struct feed_config *c = p->owner->config;
     struct talk k = {.canceled = &p->owner->canceled,
-                     .from = feed_config_route(c, c->store)->address};
-    talk_dial(&k, p->host->address, port);
+                     .from = p->host != NULL ? feed_config_route(c, c->store)->address : NULL};
+    talk_dial(&k, p->host != NULL ? p->host->address : c->probe_smtp_address, port);
     return k;
 }
 
@@ -185,14 +185,11 @@ static void try_burst(struct probe *p)
     b->took_us = clock_monotonic_us() - began_us;
 }
 
-static void run_probe(uv_work_t *w)
+static void try_dovecot(struct probe *p, bool has_user)
 {
-    struct probe *p = container_of(w, struct probe, work);
-    const struct feed_config *c = p->owner->config;
-    bool has_user = c->probe_user[0] != '\0';
     uint64_t began_us = clock_monotonic_us();
     struct talk k = dial(p, TALK_IMAP_PORT);
-    p->running = (struct probe_outcome){.end = PROBE_PASSED};
+    p->running.end = PROBE_PASSED;
     if (!imap_greets(&k)) {
         fail(p, CAUSE_NONE, false, k.line);
     } else if (!has_user || (logs_in(p, &k) && delivers(p) && finds_and_deletes(p, &k))) {
@@ -200,9 +197,20 @@ static void run_probe(uv_work_t *w)
     }
     talk_close(&k);
     p->running.took_us = clock_monotonic_us() - began_us;
+}
+
+static void run_probe(uv_work_t *w)
+{
+    struct probe *p = container_of(w, struct probe, work);
+    const struct feed_config *c = p->owner->config;
+    bool has_user = c->probe_user[0] != '\0';
+    p->running = (struct probe_outcome){0};
+    if (c->dovecot) {
+        try_dovecot(p, has_user);
+    }
     /* A Postfix that hangs must not delay the news that Dovecot fails, or is well again. */
     bool is_news = p->running.end == PROBE_FAILED || p->last.end == PROBE_FAILED;
-    if (has_user && c->postfix && c->probe_smtp_port != 0 && !is_news) {
+    if ((has_user || !c->dovecot) && c->postfix && c->probe_smtp_port != 0 && !is_news) {
         try_smtp(p);
     }
     if (has_user && p->bursting.number != 0) {
@@ -221,7 +229,7 @@ static void on_probed(uv_work_t *w, int status)
     p->last = p->running;
     p->burst = p->bursting.number != 0 ? p->bursting : p->burst;
     p->failures = p->last.end == PROBE_FAILED ? p->failures + 1 : 0;
-    p->has_passed |= p->failures == 0;
+    p->has_passed |= p->failures == 0 && p->last.end != PROBE_UNTRIED;
     p->smtp_failures = p->last.smtp_answer[0] != '\0' ? p->smtp_failures + 1 : 0;
     bool is_own = p == &p->owner->own, fails = p->failures + p->smtp_failures > 0;
     uint64_t pause_ms = is_own ? (fails ? PROBE_AGAIN_MS : PROBE_PAUSE_MS)
@@ -239,7 +247,7 @@ static void start(struct probes *all, struct probe *p, const char *store)
     p->bursting = (struct probe_burst){.number = bursts ? all->burst : 0};
     p->owner = all;
     p->host = store != NULL ? feed_config_route(all->config, store) : NULL;
-    if (p->host == NULL) {
+    if (p->host == NULL && (store == NULL || all->config->probe_smtp_address[0] == '\0')) {
         *p = (struct probe){0};
     } else {
         p->runs = uv_queue_work(all->loop, &p->work, run_probe, on_probed) == 0;
@@ -310,7 +318,7 @@ bool probes_encode(const struct probes *p, Mq__HostProbe *out_m)
     out_m->logins = PROBE_BURST_ROUNDS * PROBE_BURST_SESSIONS;
     out_m->logins_passed = p->own.burst.passed;
     out_m->logins_us = p->own.burst.took_us;
-    return last->end != PROBE_UNTRIED;
+    return last->end != PROBE_UNTRIED || last->smtp_tried;
 }
 
 void probes_stop(struct probes *p)

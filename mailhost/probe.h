@@ -1,11 +1,13 @@
-/* Tries the mail servers as a client does. A handle; one in each feed. It does nothing on a host
- * without [routing] hosts. A thread runs each probe:
+/* Tries the mail servers as a client does. A handle; one in each feed. On a host with
+ * [routing] hosts, a thread runs each probe:
  *
  *   IMAP greeting -> login -> delivery by LMTP -> find and delete the message -> SMTP greeting
  *
  * Without [probe] user only the first step is tried, and only on this host. With it, the partner is
  * probed, too; the password goes there only over verified TLS. The map leaves the probe user out,
  * so each host serves this user itself. A probe deletes only messages that have its own header.
+ *
+ * A host without Dovecot tries only the last step, and only with [probe] smtp_address.
  *
  * `clusterctl incident close` asks for a burst of logins. It follows the next probe of this host.
  *
@@ -45,7 +47,7 @@ struct probe_burst {
 struct probe { /* of one host */
     struct probes *owner;
     uv_work_t work;
-    const struct route_host *host;
+    const struct route_host *host;      /* NULL: this one, which has no Dovecot */
     struct probe_outcome running, last; /* a thread has `running` while `runs` is true */
     struct probe_burst bursting, burst; /* as these two */
     bool runs, has_passed;

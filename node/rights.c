@@ -329,6 +329,6 @@ enum status rights_feed_status(const struct asker *a, const Mq__FeedStatus *m, s
         return denied(a, e);
     }
     enum status s = own_host(a, m->host, e);
-    s = s == OK ? own_store(a, m->store, e) : s;
+    s = s == OK && m->store[0] != '\0' ? own_store(a, m->store, e) : s;
     return s == OK ? own_site(a, m->site, e) : s;
 }

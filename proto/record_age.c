@@ -67,7 +67,7 @@ static unsigned rank_of(const Mq__FeedView *f)
 const Mq__FeedView *record_feed(const Mq__StatusView *v, const char *store)
 {
     const Mq__FeedView *found = NULL;
-    for (size_t i = 0; i < v->n_feeds; i++) {
+    for (size_t i = 0; store[0] != '\0' && i < v->n_feeds; i++) {
         const Mq__FeedView *f = v->feeds[i];
         if (f->status != NULL && strcmp(f->status->store, store) == 0 &&
             (found == NULL || rank_of(f) > rank_of(found) ||

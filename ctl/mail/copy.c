@@ -57,7 +57,7 @@ static unsigned propose(struct pair *p, unsigned named, const struct cluster_vie
         const Mq__FeedStatus *f = v->said->feeds[i]->status;
         bool same_site =
             named > 0 && p->feeds[0] != NULL && strcmp(p->feeds[0]->site, f->site) == 0;
-        if (record_feed(v->said, f->store)->status == f && !same_site &&
+        if (record_feed(v->said, f->store) == v->said->feeds[i] && !same_site &&
             (!unpaired || f->copy_to[0] == '\0') && n++ < 2) {
             name_store(p, n - 1, v, f->store);
         }
@@ -220,14 +220,6 @@ static bool copies_to(const Mq__FeedStatus *from, const Mq__FeedStatus *to)
            (third != NULL && strcmp(third, to->store) == 0);
 }
 
-/* A host that has only a queue never has a user or a sweep. */
-static bool has_store(const Mq__StatusView *v, const Mq__FeedView *f)
-{
-    const Mq__FeedStatus *s = f->status;
-    return record_feed(v, s->store) == f &&
-           (s->facts != NULL || s->users > 0 || s->copy_to[0] != '\0' || s->queue == NULL);
-}
-
 static bool belong_together(const Mq__FeedStatus *a, const Mq__FeedStatus *b)
 {
     bool free = a->copy_to[0] == '\0' || b->copy_to[0] == '\0';
@@ -241,8 +233,8 @@ enum status copy_compare(struct ctl *c, struct screen *s, unsigned *out_pairs)
     for (size_t i = 0; i < v->n_feeds; i++) {
         for (size_t k = 0; status == OK && k < v->n_feeds; k++) {
             const Mq__FeedStatus *a = v->feeds[i]->status, *b = v->feeds[k]->status;
-            if (strcmp(a->store, b->store) >= 0 || !has_store(v, v->feeds[i]) ||
-                !has_store(v, v->feeds[k]) || !belong_together(a, b)) {
+            if (strcmp(a->store, b->store) >= 0 || record_feed(v, a->store) != v->feeds[i] ||
+                record_feed(v, b->store) != v->feeds[k] || !belong_together(a, b)) {
                 continue;
             }
             struct pair p = {.n = 2};

@@ -29,12 +29,12 @@ static json_t *feed_json(const Mq__FeedView *feed)
     return json_pack(
         "{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, "
         "s:b, s:o, s:o, s:b}",
-        "host", json_text(f->host), "site", json_text(f->site), "store", json_text(f->store),
-        "version", json_text(f->version), "node", json_text(feed->node), "age_seconds",
-        json_seconds(true, feed->age_ms), "silent", feed->silent, "stopped", f->stopping, "started",
-        json_time(f->started_ms), "users", json_count(f->users), "users_pending",
-        json_count(f->users_pending), "mailboxes", json_count(f->mailboxes), "sweep_end",
-        json_time(f->sweep_end_ms), "sweep_took_seconds",
+        "host", json_text(f->host), "site", json_text(f->site), "store",
+        json_text_or_null(f->store), "version", json_text(f->version), "node",
+        json_text(feed->node), "age_seconds", json_seconds(true, feed->age_ms), "silent",
+        feed->silent, "stopped", f->stopping, "started", json_time(f->started_ms), "users",
+        json_count(f->users), "users_pending", json_count(f->users_pending), "mailboxes",
+        json_count(f->mailboxes), "sweep_end", json_time(f->sweep_end_ms), "sweep_took_seconds",
         json_seconds(f->sweep_end_ms != 0, f->sweep_took_ms), "sweep_interval_seconds",
         json_seconds(true, f->sweep_interval_ms), "pending_since", json_time(f->pending_since_ms),
         "problems", problems, "more_problems", f->more_problems, "copy_to",
@@ -107,16 +107,9 @@ enum status run_feed_list(struct ctl *c)
     return conclude(c, severity);
 }
 
-static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *s)
+static void show_store(const Mq__FeedStatus *f, uint64_t now_ms, struct screen *s)
 {
-    const Mq__FeedStatus *f = feed->status;
-    char a[SPAN_TEXT_SIZE], b[SPAN_TEXT_SIZE], name[TEXT_NAME_SIZE];
-    screen_line(s, "%s: store %s, site %s, mailfeed %s, running for %s", f->host, f->store, f->site,
-                f->version, ago(f->started_ms, now_ms, a));
-    screen_line(s, "  heard by %s %s ago%s", feed->node, span_format(feed->age_ms, a),
-                f->stopping    ? ": it was stopped"
-                : feed->silent ? ": SILENT"
-                               : "");
+    char a[SPAN_TEXT_SIZE], b[SPAN_TEXT_SIZE];
     screen_line(s, "  %s with %s", COUNT(f->users, "user", "users"),
                 COUNT(f->mailboxes, "mailbox", "mailboxes"));
     if (f->sweep_end_ms != 0) {
@@ -145,6 +138,23 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
                     f->can_route ? "It has passed the trial of its routing"
                                  : "It has not passed the trial of its routing, which also needs "
                                    "the other hosts (docs/failover.md)");
+    }
+}
+
+static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *s)
+{
+    const Mq__FeedStatus *f = feed->status;
+    char a[SPAN_TEXT_SIZE], name[TEXT_NAME_SIZE];
+    bool has_store = f->store[0] != '\0';
+    screen_line(s, "%s: %s%s, site %s, mailfeed %s, running for %s", f->host,
+                has_store ? "store " : "only Postfix", f->store, f->site, f->version,
+                ago(f->started_ms, now_ms, a));
+    screen_line(s, "  heard by %s %s ago%s", feed->node, span_format(feed->age_ms, a),
+                f->stopping    ? ": it was stopped"
+                : feed->silent ? ": SILENT"
+                               : "");
+    if (has_store) {
+        show_store(f, now_ms, s);
     }
     for (size_t i = 0; i < f->n_problems; i++) {
         const Mq__FeedProblem *t = f->problems[i];

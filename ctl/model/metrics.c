@@ -157,7 +157,7 @@ static void add_feed(json_t *all, const Mq__StatusView *v, const Mq__FeedView *f
             if_known(heard, q->oldest_ms != 0 ? record_ms_since(v, q->oldest_ms) : 0, 1e3),
             f->host);
     }
-    if (p != NULL) {
+    if (p != NULL && f->store[0] != '\0') {
         add_probe(all, f->host, "dovecot", heard, p->passed, p->took_us);
     }
     if (p != NULL && p->smtp_tried) {

@@ -285,10 +285,9 @@ static void feeds(const struct checkup *f, struct outcome *o)
     }
 }
 
-static bool has_store(const struct checkup *f, const Mq__FeedStatus *s)
+static bool has_store(const Mq__FeedStatus *s)
 {
-    return s->facts != NULL || s->copy_to[0] != '\0' ||
-           mail_sums_store(&f->sums, s->store).stores > 0;
+    return s->store[0] != '\0';
 }
 
 /* Each look at all mailboxes asks Dovecot's user database, such as LDAP, for each user. */
@@ -296,6 +295,7 @@ static void directory(const struct checkup *f, const Mq__FeedStatus *s, struct o
 {
     static const enum problem_kind kinds[] = {PROBLEM_SWEEP, PROBLEM_USER_UNKNOWN, PROBLEM_DOVECOT};
     struct words words;
+    (void)f;
     for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
         if (record_feed_problem(s, kinds[i]) != NULL) {
             words_of_problem(record_feed_problem(s, kinds[i]), &words);
@@ -303,7 +303,7 @@ static void directory(const struct checkup *f, const Mq__FeedStatus *s, struct o
             return;
         }
     }
-    if (has_store(f, s)) {
+    if (has_store(s)) {
         outcome_note(o, s->sweep_end_ms == 0 ? CHECK_UNKNOWN : check_that(s->users > 0), s->host,
                      "has %s", COUNT(s->users, "user", "users"));
     }
@@ -311,7 +311,8 @@ static void directory(const struct checkup *f, const Mq__FeedStatus *s, struct o
 
 static void partners(const struct checkup *f, const Mq__FeedStatus *s, struct outcome *o)
 {
-    if (has_store(f, s)) {
+    (void)f;
+    if (has_store(s)) {
         outcome_note(o, check_that(s->copy_to[0] != '\0'), s->store, "copies to %s",
                      s->copy_to[0] != '\0' ? s->copy_to : "no store");
     }
@@ -367,10 +368,11 @@ static void failover(const struct checkup *f, struct outcome *o)
 static void probes(const struct checkup *f, const Mq__FeedStatus *s, struct outcome *o)
 {
     const Mq__HostProbe *p = s->probe;
+    (void)f;
     if (p != NULL && p->has_user) {
         outcome_note(o, check_that(p->passed), s->host, p->passed ? "%.0f ms" : "fails",
                      (double)p->took_us / 1000);
-    } else if (has_store(f, s)) {
+    } else if (has_store(s)) {
         outcome_note(o, CHECK_FAILED, s->host, "has no probe user");
     }
 }
@@ -386,8 +388,11 @@ static void smtp(const struct checkup *f, const Mq__FeedStatus *s, struct outcom
     if (p != NULL && p->smtp_tried) {
         outcome_note(o, check_that(p->smtp_passed && p->smtp_us <= SMTP_US_MAX), s->host,
                      p->smtp_passed ? "%.0f ms" : "does not greet", (double)p->smtp_us / 1000);
-    } else if ((s->queue != NULL || !at_site) && has_store(f, s)) {
-        outcome_note(o, CHECK_UNKNOWN, s->host, "is not probed");
+    } else if (s->queue != NULL || !at_site) {
+        outcome_note(o, CHECK_UNKNOWN, s->host, "is not probed%s",
+                     s->queue == NULL ? ", nor is another Postfix of its site"
+                     : has_store(s)   ? " (see [probe] user)"
+                                      : " (see [probe] smtp_address)");
     }
 }
 
@@ -511,7 +516,7 @@ const struct check checks[] = {
     {"failover", "mail", "auto and armed", "clusterctl explain, and docs/failover.md",
      .once = failover},
     {"probes", "mail", "login and delivery work",
-     "set [probe] user in mailfeed.conf (docs/front-ends.md). clusterctl feed show HOST has the "
+     "set [probe] user in mailfeed.conf (docs/failover.md). clusterctl feed show HOST has the "
      "answer",
      .of_host = probes},
     {"smtp", "mail", "greets within 200 ms",

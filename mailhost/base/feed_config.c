@@ -142,8 +142,12 @@ const struct setting feed_config_table[] = {
                    "leaves out; default: only the IMAP greeting is probed"),
     SETTING_STRING("probe", "password_file", FEED, probe_password_file, "",
                    "file with the password of this account; only the feed's user should read it"),
+    SETTING_STRING("probe", "smtp_address", FEED, probe_smtp_address, "",
+                   "on a host without Dovecot, the IPv4 address at which its Postfix must greet, "
+                   "such as 127.0.0.1; default: it is not probed"),
     SETTING_INTEGER("probe", "smtp_port", FEED, probe_smtp_port, "25", 0, 65535,
-                    "with a probe user, the port at which Postfix must greet; 0: none"),
+                    "with a probe user or smtp_address, the port at which Postfix must greet; "
+                    "0: none"),
     SETTING_CHOICE("postfix", "enabled", FEED, postfix_enabled, "auto", "auto|yes|no",
                    "follow the mail queue of this host's Postfix; auto: if it has one"),
     SETTING_LIST(
@@ -349,6 +353,13 @@ static enum status check_probe(const struct feed_config *c, struct error *e)
 {
     const char *user = c->probe_user;
     char name[SETTING_ITEM_MAX];
+    struct in_addr address;
+    if (c->probe_smtp_address[0] != '\0' &&
+        (c->dovecot || inet_pton(AF_INET, c->probe_smtp_address, &address) != 1)) {
+        return error_set(e, STATUS_INVALID, "[probe] smtp_address: %s",
+                         c->dovecot ? "beside Dovecot, set [probe] user instead"
+                                    : "write an IPv4 address, such as 127.0.0.1");
+    }
     if (user[0] == '\0') {
         return OK;
     }

@@ -79,11 +79,12 @@ struct feed_config {
     char guard_socket[100];
     char serving[128]; /* address:port, "off", or empty */
     char probe_user[SETTING_ITEM_MAX], probe_password_file[FEED_PATH_MAX]; /* empty: none */
-    uint64_t probe_smtp_port;  /* 0: no SMTP is probed */
-    struct folder_names names; /* no setting: the feed learns them from Dovecot */
-    struct uuid cluster;       /* to which the feed is bound; zero: none yet */
-    int helper;                /* the socket to the process that runs doveadm, see helper.h */
-    int state;                 /* state_directory, open and locked */
+    char probe_smtp_address[SETTING_ITEM_MAX]; /* IPv4, on a host without Dovecot; empty: none */
+    uint64_t probe_smtp_port;                  /* 0: no SMTP is probed */
+    struct folder_names names;                 /* no setting: the feed learns them from Dovecot */
+    struct uuid cluster;                       /* to which the feed is bound; zero: none yet */
+    int helper; /* the socket to the process that runs doveadm, see helper.h */
+    int state;  /* state_directory, open and locked */
 };
 
 /* Reads and checks everything that can be checked without opening a connection. INVALID, or an

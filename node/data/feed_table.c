@@ -29,7 +29,7 @@ static bool problems_ok(const Mq__FeedStatus *s)
 static bool status_ok(const Mq__FeedStatus *s)
 {
     size_t host = strlen(s->host), store = strlen(s->store);
-    return host > 0 && host <= FEED_STORE_BYTES_MAX && store > 0 && store <= FEED_STORE_BYTES_MAX &&
+    return host > 0 && host <= FEED_STORE_BYTES_MAX && store <= FEED_STORE_BYTES_MAX &&
            strlen(s->site) <= NAME_MAX_BYTES && strlen(s->version) <= NAME_MAX_BYTES &&
            problems_ok(s) && unknown_fields_ok(&s->base);
 }

@@ -29,12 +29,16 @@ static void silence(const struct judged *j, const Mq__FeedStatus *s, uint64_t ag
 {
     char span[SPAN_TEXT_SIZE], names[3][TEXT_NAME_SIZE];
     struct finding *at = add(j, FINDING_FEED_SILENT, SEVERITY_YELLOW, age_ms);
-    text_format(
-        at->text, sizeof(at->text),
-        "the feed of store %s on %s (%s) %s %s%s, so changes of its mailboxes are not recorded",
-        text_name(s->store, names[0]), text_name(s->host, names[1]), text_name(s->site, names[2]),
-        s->stopping ? "was stopped" : "has been silent for", span_format(age_ms, span),
-        s->stopping ? " ago" : "");
+    struct sentence text;
+    finding_text(at, &text);
+    sentence_add(&text, "the feed");
+    if (s->store[0] != '\0') {
+        sentence_add(&text, " of store %s", text_name(s->store, names[0]));
+    }
+    sentence_add(&text, " on %s (%s) %s %s%s, so changes of its %s are not recorded",
+                 text_name(s->host, names[1]), text_name(s->site, names[2]),
+                 s->stopping ? "was stopped" : "has been silent for", span_format(age_ms, span),
+                 s->stopping ? " ago" : "", s->store[0] != '\0' ? "mailboxes" : "queues");
     bool has_users = !j->sums->whole || mail_sums_store(j->sums, s->store).homes > 0;
     if (s->stopping && s->copy_to[0] != '\0' && has_users) { /* HOME_DOWN is silent then */
         text_format(at->next, sizeof(at->next),
@@ -295,6 +299,8 @@ void feeds_judge(Mq__StatusView *v, const struct mail_sums *sums, struct finding
         const Mq__FeedView *feed = v->feeds[j.i];
         if (feed->silent) {
             silence(&j, feed->status, feed->age_ms);
+        } else if (feed->status->store[0] == '\0') {
+            problems(&j, feed->status);
         } else {
             sweeps(&j, feed->status);
             window(&j, feed->status);

@@ -126,7 +126,7 @@ static bool in_sight(const struct pager_sight *s, const struct pager_page *told)
     }
     for (size_t i = 0; i < s->view->n_feeds; i++) {
         const Mq__FeedView *f = s->view->feeds[i];
-        bool starts = f->status->sweep_end_ms == 0 ||
+        bool starts = (f->status->sweep_end_ms == 0 && f->status->store[0] != '\0') ||
                       f->status->started_ms + s->view->delay_max_ms > s->view->as_of_ms;
         if ((f->silent || starts) && told->source == source_of("feed", f->status->host)) {
             return false;

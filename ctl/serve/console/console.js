@@ -308,7 +308,7 @@ function copies() {
         data.repairs.slice(0, 10).map(({user}) => [link(user, 'users', user), ' '])),
       findings(body.messages)]),
     card('Mail hosts', 'feeds', data => table(data.feeds, [['Host', row => row.host],
-      ['Site', row => row.site], ['Store', row => row.store],
+      ['Site', row => row.site], ['Store', row => row.store ?? 'only Postfix'],
       ['Feed', row => row.silent ? state('yellow', row.stopped ? 'stopped' : 'silent')
         : state('ok', 'reports')],
       ['Last heard', row => span(row.age_seconds), 'number'],

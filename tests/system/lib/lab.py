@@ -58,6 +58,14 @@ class Lab:
                 probe.bind(("127.0.0.1", self._ports.pop()))
                 return probe.getsockname()[1]
 
+    def mount_disk(self, path, size):
+        """Puts an empty file system there, with the same owner. It needs root."""
+        path.mkdir(exist_ok=True)
+        owner = path.stat()
+        run("mount", "-t", "tmpfs", "-o", f"size={size},uid={owner.st_uid},mode={owner.st_mode:o}",
+            "none", path)
+        self.cleanups.append(lambda: run("umount", "-l", path))
+
     @staticmethod
     def burn(processes):
         """Kills the processes at one moment: none of them sees the end of another one."""

@@ -1,5 +1,6 @@
 """`clusterctl doctor` finds nothing in a healthy lab, and each check finds a planted fault."""
 import json
+import re
 import shutil
 
 import pytest
@@ -10,6 +11,7 @@ from lib.dns import NameServer
 from lib.dovecot import with_attributes
 from lib.lab import Process, run
 from lib.pager import Pager
+from lib.postfix import Postfix
 from lib.wait import eventually
 
 ANNA, BO, GHOST = "anna@beijing.test", "bo@shanghai.test", "ghost@beijing.test"
@@ -47,17 +49,37 @@ def finds(cluster, names, result="failed"):
 
 
 def small_disk(lab, path):
-    """Puts a file system there. Returns a function that leaves only 8 MiB of it free."""
+    """Returns a function that leaves only 8 MiB of that disk free."""
     def fill():
         run("fallocate", "-l", "100M", path / "big")
         run("mount", "-o", f"remount,size={shutil.disk_usage(path).used + (8 << 20)}", path)
 
-    path.mkdir(exist_ok=True)
-    owner = path.stat()
-    run("mount", "-t", "tmpfs", "-o", f"size=2g,uid={owner.st_uid},mode={owner.st_mode:o}",
-        "none", path)
-    lab.cleanups.append(lambda: run("umount", "-l", path))
+    lab.mount_disk(path, "2g")
     return fill
+
+
+class Relay(Process):
+    """The feed of a host that has only Postfix. Its certificate names the store of its site."""
+
+    def __init__(self, site):
+        super().__init__(site.cluster.lab, "relay")
+        lab, cluster, node = self.lab, site.cluster, site.cluster.nodes_at(site.name)[0]
+        self.postfix = Postfix(lab, "relay", site.dovecot)
+        self.postfix.start()
+        run(lab.build / "bin/clusterctl", "cert", "issue", "host", "relay", "--site", site.name,
+            "--store", site.name, "--ca", cluster.dir / "ca", "--out", lab.dir)
+        self.settings = {
+            "feed.user": "daemon", "feed.state_directory": lab.dir / "relay.state",
+            "feed.nodes": f"{node.name}@127.0.0.1:{node.port}",
+            "tls.ca": cluster.dir / "operator/ca.crt", "tls.certificate": lab.dir / "relay.crt",
+            "tls.key": lab.dir / "relay.key", "dovecot.enabled": "no", "postfix.enabled": "yes",
+            "postfix.config_directories": self.postfix.config_dir,
+            "probe.smtp_port": self.postfix.smtp_port}
+
+    def start(self, **probe):
+        file = self.lab.dir / "relay.conf"
+        file.write_text(ini(self.settings | {f"probe.{key}": probe[key] for key in probe}))
+        self.spawn(self.lab.build / "bin/mailfeed", file)
 
 
 @pytest.mark.seconds(200)
@@ -67,6 +89,12 @@ def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shangh
     start_sites(sites, ANNA, BO, build=build.release, delay_ms=0, format="maildir",
                 settings=Pager(lab).settings)
     dns.tell_cluster()
+    relay = Relay(shanghai)
+    relay.start()
+    eventually(lambda: cluster.ctl("queue assign relay mail-shanghai"))
+    eventually(lambda: "relay is not probed" in checks(cluster, "smtp")[0]["value"])
+    relay.stop()
+    relay.start(smtp_address="127.0.0.1")
     ledger.client(ANNA).gets_files(at=beijing, count=30)
     ledger.client(BO).appends(at=shanghai)
     sites.wait_until_read_back(BO)
@@ -102,6 +130,9 @@ def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shangh
     assert "you have accepted 1" in cluster.screen("doctor dns --accept", code=0)
     cluster.ctl("doctor dns --event")
     assert "MQ-EVENT-DOCTOR" not in cluster.screen("events")
+    dns.start(without="host-record=mx.shanghai", more=["address=/mx.shanghai.test/198.51.100.25"])
+    assert [(row["result"], row["accepted"]) for row in checks(cluster, "ptr")] == [
+        ("failed", False)]
     dns.start(without="mx-host=shanghai.test,mx.beijing")
     run(*cluster.wrapper, lab.build / "bin/clusterctl", "--config",
         cluster.dir / "console/console.conf", "doctor", "dns", "--event", code=EXIT_YELLOW)
@@ -114,8 +145,12 @@ def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shangh
     with beijing.dovecot.users_file.open("a") as names:  # the user database has lost this user
         names.write(f"{GHOST}\n")
     shanghai.postfix.kill()
+    relay.postfix.kill()
     beijing.loses_message_files(ANNA)
     finds(cluster, {"directory", "smtp", "held"})
+    eventually(lambda: checks(cluster, "smtp")[0]["value"].count("does not greet"), equals=2)
+    assert re.findall(r'probe_success{host="relay",probe="(\w+)"} (\d)',
+                      cluster.ctl("metrics").stdout) == [("smtp", "0")]
     sites.link.cut("*wit1*sh1*")
     sites.link.cut("*sh1*wit1*")
     finds(cluster, {"links"})
