@@ -84,7 +84,8 @@ class Cluster:
         self.create(nodes, settings)
         self.start_nodes()
 
-    def create(self, nodes=FIVE_NODES, settings=None, link=None, more="", roles=None):
+    def create(self, nodes=FIVE_NODES, settings=None, link=None, more="", roles=None,
+               shards=SHARDS):
         """Writes the files. The topology ends with the text `more`.
 
         With a link, the nodes of different sites dial each other by it. The site gives a node its
@@ -95,7 +96,7 @@ class Cluster:
         topology.write_text("[cluster]\nname = mail-test\n" + "".join(
             f"[node {node.name}]\nsite = {node.site}\naddress = 127.0.0.1:{node.port}\n"
             f"role = {(roles or {}).get(node.name) or ROLES.get(node.site, 'data')}\n"
-            f"socket = {node.dir}/sock\n" for node in self.nodes.values()) + SHARDS + more)
+            f"socket = {node.dir}/sock\n" for node in self.nodes.values()) + shards + more)
         run(self.lab.build / "bin/clusterctl", "init", "--from", topology, "--out", self.dir)
         self.tune_nodes(settings)
         for node in self.nodes.values():

@@ -1,6 +1,8 @@
 """A real Prometheus scrapes the console, and takes the rules and the dashboard of the package."""
 import json
 import re
+import shutil
+import time
 import urllib.parse
 import urllib.request
 from pathlib import Path
@@ -97,6 +99,32 @@ def minutes(*parts):
                     for length, first, last in parts for n in range(4 * length))
 
 
+@pytest.mark.root
+@pytest.mark.seconds(45)
+def test_status_announces_a_disk_that_fills(cluster, build, full):
+    """The clock of the only node runs faster. Its disk reaches the limit in 35 of its minutes."""
+    def grows_and_is_announced():
+        minute = (time.monotonic() - began) * speed / 60
+        assert minute < 35
+        run("fallocate", "-l", int((0.1 + 0.8 * minute / 35) * disk.total) - disk.used, file)
+        assert "the disk of bj1 grows steadily" in cluster.details()
+        assert 'forecast_seconds{kind="node_disk",object="bj1"}' in cluster.ctl("metrics").stdout
+        return minute
+
+    speed = 20
+    cluster.create({"bj1": "beijing"}, shards="[shard mail]\npreference = beijing\n")
+    node = cluster.nodes["bj1"]
+    cluster.lab.mount_disk(node.dir / "data", "1500m")
+    node.spawn("faketime", "-f", f"+0 x{speed}", build.gcc / "bin/mailquorumd", "--config",
+               node.dir / "mailquorumd.conf")
+    cluster.wait_until_whole()
+    file, began = node.dir / "data/big", time.monotonic()
+    disk = shutil.disk_usage(file.parent)
+    minute = eventually(grows_and_is_announced, seconds=35 * 60 / speed)
+    print(f"It was announced in minute {minute:.0f} of 35.")
+    assert not full or minute <= 35 - 15
+
+
 @pytest.mark.seconds(5)
 def test_a_steady_rise_is_announced_and_a_burst_is_not(lab):
     def case(kind, series, announced_at=(), silent_at=()):
@@ -124,6 +152,13 @@ def test_a_steady_rise_is_announced_and_a_burst_is_not(lab):
         case("copy_lag", minutes((15, 0, 0), (3, 0, 0.9), (22, 0, 0)), silent_at=always),
         case("node_disk", minutes((15, 0, 0), (3, 0, 0.97), (22, 0.97, 0.97)), silent_at=always),
         case("node_disk", minutes((15, 0.5, 0.5), (25, 0.9, 0.9)), silent_at=always)]
+    for series, alerts in (["1x40"], 0), (["1x8 stale", "1x40"], 0), (["1x8 stale"], 1), (
+            ["1x8 0x32", "1x8 stale"], 1), ([], 1):
+        tests.append({"interval": "15s", "promql_expr_test": [
+            {"expr": 'count(ALERTS{alertname="MailquorumUnknown",alertstate="firing"})',
+             "eval_time": "9m", "exp_samples": [{"labels": "{}", "value": 1}] * alerts}],
+            "input_series": [{"series": f'mailquorum_up{{job="mailquorum",instance="{n}"}}',
+                              "values": values} for n, values in enumerate(series)]})
     file = lab.dir / "tests.yml"
     file.write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": "15s",
                                 "tests": tests}))

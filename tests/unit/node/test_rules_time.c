@@ -113,6 +113,38 @@ static void an_old_yellow_finding_does_not_join_two_faults(void)
     CHECK_EQ(incident.number, 3);
 }
 
+/* For ten seconds the site of this store is down. Only it has these messages. */
+static void loses(const char *store, uint64_t messages)
+{
+    Mq__SiteHolding holding = MQ__SITE_HOLDING__INIT, *holdings[] = {&holding};
+    Mq__ShardView shard = MQ__SHARD_VIEW__INIT, *shards[] = {&shard};
+    Mq__StatusView v = MQ__STATUS_VIEW__INIT;
+    holding.site = holding.store = (char *)(uintptr_t)store;
+    holding.stores = 1;
+    holding.sole_messages = messages;
+    holding.heard_ms = holding.complete_ms = now_ms;
+    shard.sites = holdings;
+    shard.n_sites = v.n_shards = 1;
+    v.shards = shards;
+    v.quorum = true;
+    verdict = (struct verdict){.summary_severity = SEVERITY_ORANGE};
+    findings_add(&verdict.findings, FINDING_SITE_DOWN, SEVERITY_ORANGE, store);
+    for (unsigned i = 0; i < 10; i++, now_ms += 1000) {
+        v.as_of_ms = now_ms;
+        incident_step(&incident, &watch, &v, &verdict);
+    }
+}
+
+static void a_second_lost_store_adds_to_the_cost_of_the_first(void)
+{
+    uint64_t first_ms = now_ms;
+    loses("beijing", 5);
+    loses("shanghai", 2);
+    CHECK_STR_EQ(incident.away, "beijing and shanghai");
+    CHECK_EQ(incident.stranded, 7);
+    CHECK_EQ(incident.known_ms, first_ms);
+}
+
 CHECK_MAIN
 {
     RUN(a_steady_rise_is_announced_15_minutes_before_its_limit);
@@ -121,4 +153,5 @@ CHECK_MAIN
     RUN(an_election_and_a_yellow_day_open_no_incident);
     RUN(a_fault_that_comes_back_at_once_is_one_incident);
     RUN(an_old_yellow_finding_does_not_join_two_faults);
+    RUN(a_second_lost_store_adds_to_the_cost_of_the_first);
 }
