@@ -39,11 +39,13 @@ uint64_t feed_word_age_ms(const struct feed_word *w, uint64_t now_ms)
     return now_ms - w->heard_ms; /* heard_ms may lie before 0 and wrap: the difference is right */
 }
 
+/* A host that gets or loses its Dovecot keeps its slot. */
 static struct feed_word *find(struct feed_table *t, const Mq__FeedStatus *s)
 {
     for (uint32_t i = 0; i < t->n; i++) {
-        if (strcmp(t->words[i].status->host, s->host) == 0 &&
-            strcmp(t->words[i].status->store, s->store) == 0) {
+        const Mq__FeedStatus *old = t->words[i].status;
+        if (strcmp(old->host, s->host) == 0 &&
+            (strcmp(old->store, s->store) == 0 || old->store[0] == '\0' || s->store[0] == '\0')) {
             return &t->words[i];
         }
     }

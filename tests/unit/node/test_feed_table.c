@@ -65,6 +65,16 @@ static void one_host_may_run_a_feed_a_store(void)
     feed_table_deinit(&table);
 }
 
+static void a_host_that_loses_or_gets_its_dovecot_is_one_feed(void)
+{
+    uint8_t packed[600];
+    CHECK_EQ(feed_table_put(&table, word("mx1", "a", 1, packed), "bj1", 0, 0, 1), OK);
+    CHECK_EQ(feed_table_put(&table, word("mx1", "", 0, packed), "bj1", 0, 0, 2), OK);
+    CHECK_EQ(feed_table_put(&table, word("mx1", "b", 1, packed), "bj1", 0, 0, 3), OK);
+    CHECK_EQ(table.n, 1);
+    feed_table_deinit(&table);
+}
+
 static void what_is_no_status_changes_nothing(void)
 {
     uint8_t packed[600];
@@ -118,6 +128,7 @@ CHECK_MAIN
     RUN(the_end_of_a_feeds_certificate_is_that_of_its_newest_word);
     RUN(a_word_older_than_this_node_is_kept_with_its_age);
     RUN(one_host_may_run_a_feed_a_store);
+    RUN(a_host_that_loses_or_gets_its_dovecot_is_one_feed);
     RUN(what_is_no_status_changes_nothing);
     RUN(a_full_table_gives_the_place_of_a_silent_feed_and_of_no_other);
     RUN(a_feed_is_forgotten_a_day_after_its_last_word);
