@@ -834,9 +834,10 @@ const struct command commands[] = {
              "All messages of the queue are removed, also those that have left it. If the host "
              "was lost, this is the only list of what it had. So save the report first.",
      .args = "HOST [INSTANCE]",
-     .marks = LEADER,
-     .examples = {{"queue forget mx1", "all its instances"},
-                  {"queue forget mx1 postfix-out", "one of them"}},
+     .marks = LEADER | DANGER,
+     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
+     .examples = {{"queue forget mx1 --plan", "what would be removed, of all its instances"},
+                  {"queue forget mx1 postfix-out --confirm mx1 --reason CHG-92", "remove one"}},
      .run = run_queue_forget},
     {.words = "dict get",
      .summary = "read a dictionary entry",

@@ -19,6 +19,14 @@ bool queue_user(const char *host, char out_user[QUEUE_USER_SIZE])
     return n > 0 && (size_t)n < QUEUE_USER_SIZE;
 }
 
+enum status queue_refuse_unknown(struct ctl *c, enum status s, const char *host)
+{
+    return s == STATUS_NOT_FOUND
+               ? ctl_refuse(c, s, "no queue of %s is recorded. clusterctl queue list shows all",
+                            host)
+               : s;
+}
+
 enum status queues_read(struct ctl *c, uint32_t shard,
                         enum status (*take)(void *arg, const Mq__Queue *q), void *arg)
 {
@@ -51,7 +59,7 @@ enum status queue_items_read(struct ctl *c, uint32_t shard, Mq__QueryQueueItems 
         left -= p.page->n_queue_items < left ? p.page->n_queue_items : left;
     }
     body->after = (ProtobufCBinaryData){0, NULL};
-    return pages_end(&p);
+    return user != NULL ? queue_refuse_unknown(c, pages_end(&p), queue_host(user)) : pages_end(&p);
 }
 
 bool queue_may_wait(const Mq__QueueRecipient *r)

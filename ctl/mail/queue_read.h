@@ -11,6 +11,9 @@
 const char *queue_host(const char *user);
 /* "queue/HOST"; false: too long. */
 bool queue_user(const char *host, char out_user[QUEUE_USER_SIZE]);
+/* Returns s. If s says that the cluster does not know queue/HOST, the error gets words about
+ * queues, because the node's words are about users. */
+enum status queue_refuse_unknown(struct ctl *c, enum status s, const char *host);
 
 /* Passes every queue of a shard to `take`. An error of `take` ends the reading. */
 enum status queues_read(struct ctl *c, uint32_t shard,

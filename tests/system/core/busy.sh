@@ -135,7 +135,7 @@ report lost-site beijing
 queue list
 queue show mx1 4jYkWb5N1Bz1Sx42
 queue assign mx1 mail
-queue forget mx1 mx1
+queue forget mx1 mx1 --confirm mx1 --reason proof
 dict get filled 00000000000000000000000000000007 --user anna
 dict set prefs colour blue --user anna
 dict set prefs number 7 --user anna
