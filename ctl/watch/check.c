@@ -67,6 +67,23 @@ static bool finds(const struct checkup *f, const char *id, const char *object)
     return false;
 }
 
+static bool has_store(const Mq__FeedStatus *s)
+{
+    return s->store[0] != '\0';
+}
+
+static bool has_recorded_queue(const struct checkup *f, const Mq__FeedStatus *s)
+{
+    return json_object_get(f->queue_hosts, s->host) != NULL;
+}
+
+/* `queue forget` retires a host that has only Postfix. The nodes name its feed for a day more. */
+static bool is_retired(const struct checkup *f, const Mq__FeedView *feed)
+{
+    return feed->silent && !has_store(feed->status) && f->queue_hosts != NULL &&
+           !has_recorded_queue(f, feed->status);
+}
+
 /* ---- the cluster ---- */
 
 static void quorum(const struct checkup *f, struct outcome *o)
@@ -268,13 +285,39 @@ static void own_certificate(const struct checkup *f, struct outcome *o)
 
 /* ---- mail ---- */
 
+/* The nodes forget a feed after a day, or when all of them restart. The record keeps its queue. */
+static void note_missing_feeds(const struct checkup *f, enum check_result result, struct outcome *o)
+{
+    for (void *at = json_object_iter(f->queue_hosts); at != NULL;
+         at = json_object_iter_next(f->queue_hosts, at)) {
+        bool known = false;
+        for (size_t i = 0; i < f->v->n_feeds; i++) {
+            known |= strcmp(f->v->feeds[i]->status->host, json_object_iter_key(at)) == 0;
+        }
+        if (!known) {
+            outcome_note(o, result, json_object_iter_key(at), "has a queue, but no feed");
+        }
+    }
+    if (f->queue_hosts == NULL) {
+        outcome_note(o, CHECK_UNKNOWN, "", "a shard does not answer");
+    }
+}
+
+static void of_missing_feeds(const struct checkup *f, struct outcome *o)
+{
+    note_missing_feeds(f, CHECK_UNKNOWN, o);
+}
+
 static void feeds(const struct checkup *f, struct outcome *o)
 {
     for (size_t i = 0; i < f->v->n_feeds; i++) {
         const Mq__FeedView *feed = f->v->feeds[i];
-        outcome_note(o, check_that(!feed->silent), feed->status->host, "%s ago",
-                     SPAN(feed->age_ms));
+        if (!is_retired(f, feed)) {
+            outcome_note(o, check_that(!feed->silent), feed->status->host, "%s ago",
+                         SPAN(feed->age_ms));
+        }
     }
+    note_missing_feeds(f, CHECK_FAILED, o);
     for (const struct mail_sum *x = f->sums.stores; x < f->sums.stores + f->sums.stores_n; x++) {
         if (x->store[0] != '\0' && record_feed(f->v, x->store) == NULL) {
             outcome_note(o, CHECK_FAILED, x->store, "has no feed");
@@ -283,11 +326,6 @@ static void feeds(const struct checkup *f, struct outcome *o)
     if (o->result == CHECK_NONE) {
         outcome_note(o, CHECK_FAILED, "", "no mail host reports");
     }
-}
-
-static bool has_store(const Mq__FeedStatus *s)
-{
-    return s->store[0] != '\0';
 }
 
 /* Each look at all mailboxes asks Dovecot's user database, such as LDAP, for each user. */
@@ -377,38 +415,46 @@ static void probes(const struct checkup *f, const Mq__FeedStatus *s, struct outc
     }
 }
 
+static bool has_postfix(const struct checkup *f, const Mq__FeedStatus *s)
+{
+    return s->queue != NULL || !has_store(s) || has_recorded_queue(f, s);
+}
+
+/* Returns whether the host has a Postfix. If no host of its site has one, it notes `result`. */
+static bool expect_postfix(const struct checkup *f, const Mq__FeedStatus *s,
+                           enum check_result result, struct outcome *o)
+{
+    bool at_site = false;
+    for (size_t i = 0; i < f->v->n_feeds; i++) {
+        const Mq__FeedView *x = f->v->feeds[i];
+        at_site |=
+            strcmp(x->status->site, s->site) == 0 && has_postfix(f, x->status) && !is_retired(f, x);
+    }
+    if (!at_site) {
+        outcome_note(o, result, s->site, "has no feed that follows a Postfix");
+    }
+    return has_postfix(f, s);
+}
+
 static void smtp(const struct checkup *f, const Mq__FeedStatus *s, struct outcome *o)
 {
     const Mq__HostProbe *p = s->probe;
-    bool at_site = false;
-    for (size_t i = 0; i < f->v->n_feeds; i++) {
-        const Mq__FeedStatus *x = f->v->feeds[i]->status;
-        at_site |= x->probe != NULL && x->probe->smtp_tried && strcmp(x->site, s->site) == 0;
-    }
     if (p != NULL && p->smtp_tried) {
         outcome_note(o, check_that(p->smtp_passed && p->smtp_us <= SMTP_US_MAX), s->host,
                      p->smtp_passed ? "%.0f ms" : "does not greet", (double)p->smtp_us / 1000);
-    } else if (s->queue != NULL || !at_site) {
-        outcome_note(o, CHECK_UNKNOWN, s->host, "is not probed%s",
-                     s->queue == NULL ? ", nor is another Postfix of its site"
-                     : has_store(s)   ? " (see [probe] user)"
-                                      : " (see [probe] smtp_address)");
+    } else if (expect_postfix(f, s, CHECK_UNKNOWN, o)) {
+        outcome_note(o, CHECK_UNKNOWN, s->host, "is not probed: see its [probe]");
     }
 }
 
 static void queues(const struct checkup *f, const Mq__FeedStatus *s, struct outcome *o)
 {
-    bool followed = false;
-    for (size_t i = 0; i < f->v->n_feeds; i++) {
-        const Mq__FeedStatus *other = f->v->feeds[i]->status;
-        followed |= other->queue != NULL && strcmp(other->site, s->site) == 0;
-    }
     if (s->queue != NULL) {
         uint64_t ms = s->queue->oldest_ms != 0 ? age_ms(f, s->queue->oldest_ms) : 0;
         outcome_note(o, check_that(ms < 4 * DAY_MS), s->host, "has %s, the oldest of %s",
                      COUNT(s->queue->messages, "message", "messages"), SPAN(ms));
-    } else if (!followed) {
-        outcome_note(o, CHECK_FAILED, s->host, "follows no queue");
+    } else if (expect_postfix(f, s, CHECK_FAILED, o)) {
+        outcome_note(o, CHECK_FAILED, s->host, "does not report its queue");
     }
 }
 
@@ -503,7 +549,9 @@ const struct check checks[] = {
     {"host-certificates", "machines", "30 days left", RENEW "mailfeed", .once = host_certificates},
     {"own-certificate", "machines", "30 days left",
      "clusterctl cert renew, and install the new files here", .once = own_certificate},
-    {"feeds", "mail", "all report", "start mailfeed there. clusterctl feed list shows all",
+    {"feeds", "mail", "all report",
+     "start mailfeed there. If that host is retired: clusterctl store forget STORE --plan, and "
+     "clusterctl queue forget HOST --plan",
      .once = feeds},
     {"directory", "mail", "Dovecot finds all users",
      "try doveadm user USER there, and repair the user database, such as LDAP or SQL",
@@ -521,9 +569,12 @@ const struct check checks[] = {
      .of_host = probes},
     {"smtp", "mail", "greets within 200 ms",
      "look at the log of Postfix there. A slow name server or milter delays the greeting",
-     .of_host = smtp},
+     .once = of_missing_feeds, .of_host = smtp},
     {"queues", "mail", "followed, nothing 4 days old",
-     "clusterctl queue list, and docs/mailqueue.md", .of_host = queues},
+     "clusterctl feed show HOST has the problems of a feed, and clusterctl queue list HOST its "
+     "mail. "
+     "See docs/mailqueue.md",
+     .once = of_missing_feeds, .of_host = queues},
     STORES("dovecot", "2.3 or 2.4, and known", " dovecot version "),
     STORES("users", "alike on the mail hosts", " users "),
     STORES("format", "can be copied", " mbox index dots "),
@@ -618,7 +669,7 @@ void check_run(const struct check *k, const struct checkup *f, struct outcome *o
         const Mq__FeedView *feed = f->v->feeds[i];
         if (!feed->silent) {
             k->of_host(f, feed->status, &own);
-        } else {
+        } else if (!is_retired(f, feed)) {
             outcome_note(&own, CHECK_UNKNOWN, feed->status->host, "is silent");
         }
     }

@@ -41,6 +41,7 @@ struct checkup {
     uint64_t own_expires_ms;                 /* 0: we have no certificate */
     const struct cluster_settings *settings; /* NULL, as the journal: there is no quorum */
     const json_t *backup, *drill;            /* from the journal; NULL: there was none */
+    json_t *queue_hosts; /* a key for each host with a queue in the record; NULL: not known */
     struct outcome node_settings;
     const json_t *of_stores; /* the messages of ctl/model/copy_check.h */
     unsigned store_pairs;    /* that were compared */
@@ -49,7 +50,7 @@ struct checkup {
 
 struct check {
     const char *name, *group, *limit, *cure;
-    /* A check has one of these: */
+    /* A check has one of these, or `once` and `of_host`: */
     void (*once)(const struct checkup *f, struct outcome *o);
     void (*of_node)(const struct checkup *f, const Mq__NodeView *n, struct outcome *o);
     void (*of_shard)(const struct checkup *f, const struct view_shard *s, struct outcome *o);

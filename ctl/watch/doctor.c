@@ -14,9 +14,22 @@
 #include "ctl/cluster/config.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/copy.h"
+#include "ctl/mail/queue_read.h"
 #include "ctl/watch/dns.h"
 
 #define MARK_SIZE 32u
+
+static enum status take_queue(void *hosts, const Mq__Queue *q)
+{
+    return json_object_set_new_nocheck(hosts, queue_host(q->user), json_true()) == 0
+               ? OK
+               : STATUS_NO_MEMORY;
+}
+
+static enum status read_queues(struct ctl *c, const Mq__LayoutShard *shard, void *hosts)
+{
+    return queues_read(c, shard->shard, take_queue, hosts);
+}
 
 enum status doctor_new(struct ctl *c, struct doctor **out_d)
 {
@@ -33,13 +46,17 @@ enum status doctor_new(struct ctl *c, struct doctor **out_d)
     d->facts.of_stores = d->stores.messages;
     d->facts.settings = c->view->quorum ? &d->settings : NULL;
     mail_sums_read(d->facts.v, &d->facts.sums);
-    return c->view->quorum ? config_values(c, &d->settings) : OK;
+    enum status s = c->view->quorum ? config_values(c, &d->settings) : OK;
+    return s == OK && d->facts.sums.whole
+               ? ctl_each_shard(c, read_queues, d->facts.queue_hosts = json_object())
+               : s;
 }
 
 void doctor_free(struct doctor *d)
 {
     if (d != NULL) {
         dns_free(d->facts.dns);
+        json_decref(d->facts.queue_hosts);
         json_decref(d->backup);
         json_decref(d->drill);
         json_decref(d->accepted);

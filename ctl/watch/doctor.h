@@ -13,7 +13,8 @@ struct doctor {
     struct outcome outcomes[CHECKS_MAX];
 };
 
-/* Takes the facts of c->view, and the settings. The caller frees *out_d, also after a failure. */
+/* Takes the facts of c->view, the settings and the queues. The caller frees *out_d, also after a
+ * failure. */
 enum status doctor_new(struct ctl *c, struct doctor **out_d);
 void doctor_free(struct doctor *d);
 

@@ -24,6 +24,7 @@ OF_A_BAD_CLUSTER = {"voters", "witness", "durability", "versions", "settings", "
                     "node-disks", "syncs", "latency", "names", "domains", "pager", "replicas"}
 OF_BAD_STORES = {"partners", "copy-lag", "failover", "probes", "queues", "mail-disks", "users",
                  "format", "namespaces", "plugins", "room", "retention", "doveadm", "dovecot"}
+EXIT_NOT_CONFIRMED = 22
 pytestmark = pytest.mark.root
 
 
@@ -61,23 +62,24 @@ def small_disk(lab, path):
 class Relay(Process):
     """The feed of a host that has only Postfix. Its certificate names the store of its site."""
 
-    def __init__(self, site):
-        super().__init__(site.cluster.lab, "relay")
+    def __init__(self, site, name="relay"):
+        super().__init__(site.cluster.lab, name)
         lab, cluster, node = self.lab, site.cluster, site.cluster.nodes_at(site.name)[0]
-        self.postfix = Postfix(lab, "relay", site.dovecot)
+        self.postfix = Postfix(lab, name, site.dovecot)
         self.postfix.start()
-        run(lab.build / "bin/clusterctl", "cert", "issue", "host", "relay", "--site", site.name,
+        run(lab.build / "bin/clusterctl", "cert", "issue", "host", name, "--site", site.name,
             "--store", site.name, "--ca", cluster.dir / "ca", "--out", lab.dir)
         self.settings = {
-            "feed.user": "daemon", "feed.state_directory": lab.dir / "relay.state",
+            "feed.user": "daemon", "feed.state_directory": lab.dir / f"{name}.state",
+            "feed.lease_ttl": "2s",
             "feed.nodes": f"{node.name}@127.0.0.1:{node.port}",
-            "tls.ca": cluster.dir / "operator/ca.crt", "tls.certificate": lab.dir / "relay.crt",
-            "tls.key": lab.dir / "relay.key", "dovecot.enabled": "no", "postfix.enabled": "yes",
-            "postfix.config_directories": self.postfix.config_dir,
+            "tls.ca": cluster.dir / "operator/ca.crt", "tls.certificate": lab.dir / f"{name}.crt",
+            "tls.key": lab.dir / f"{name}.key", "dovecot.enabled": "no",
+            "postfix.enabled": "yes", "postfix.config_directories": self.postfix.config_dir,
             "probe.smtp_port": self.postfix.smtp_port}
 
     def start(self, **probe):
-        file = self.lab.dir / "relay.conf"
+        file = self.lab.dir / f"{self.name}.conf"
         file.write_text(ini(self.settings | {f"probe.{key}": probe[key] for key in probe}))
         self.spawn(self.lab.build / "bin/mailfeed", file)
 
@@ -91,6 +93,7 @@ def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shangh
     dns.tell_cluster()
     relay = Relay(shanghai)
     relay.start()
+    eventually(lambda: "relay does not report" in checks(cluster, "queues")[0]["value"])
     eventually(lambda: cluster.ctl("queue assign relay mail-shanghai"))
     eventually(lambda: "relay is not probed" in checks(cluster, "smtp")[0]["value"])
     relay.stop()
@@ -159,6 +162,32 @@ def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shangh
     finds(cluster, {"nodes", "leaders", "site-loss", "feeds"})
     cluster.nodes["wit1"].kill()
     finds(cluster, {"quorum"})
+
+
+@pytest.mark.seconds(20)
+def test_a_lost_relay_counts_until_its_queue_is_forgotten(cluster, beijing, shanghai):
+    def results():
+        return [row["result"] for row in checks(cluster, "feeds", "smtp", "queues")]
+
+    cluster.start(THREE_NODES)
+    relays = [Relay(beijing, "stays"), Relay(beijing, "retires"), Relay(shanghai, "burns")]
+    for relay in relays:
+        relay.start(smtp_address="127.0.0.1")
+        eventually(lambda: cluster.ctl(f"queue assign {relay.name} mail-beijing"))
+    finds(cluster, {"feeds", "smtp", "queues"}, "ok")
+    eventually(lambda: len(cluster.ask("queue list")["queues"]), equals=3)
+    cluster.lab.burn([relays[2], *cluster.nodes.values()])
+    cluster.start_nodes()
+    eventually(lambda: checks(cluster, "feeds")[0]["value"],
+               equals="burns has a queue, but no feed")
+    relays[1].stop()
+
+    cluster.ctl("queue forget burns", code=EXIT_NOT_CONFIRMED)
+    for name in "burns", "retires":
+        eventually(results, equals=["failed", "unknown", "unknown"])
+        cluster.change(f"queue forget {name}", confirm=name)
+    finds(cluster, {"feeds", "smtp", "queues"}, "ok")
+    assert "no queue of nix is recorded" in cluster.screen("queue list nix")
 
 
 @pytest.mark.seconds(60)
