@@ -689,7 +689,7 @@ static enum status drill_make(struct plan *p, void *arg)
     }
     enum status s = m->is_site && !p->refused ? plan_way_back(m, &back, &refused) : OK;
     demand(
-        m, "at_home", back == NULL || m->guests + back->users == 0, m->legs[0].from,
+        m, "at_home", m->guests + (back != NULL ? back->users : 0) == 0, m->legs[0].from,
         "serves other users than those of its site. Run clusterctl failback SITE for both sites");
     move_free(back);
     advise_way_back(m, p);

@@ -178,7 +178,8 @@ def test_a_drill_loses_nothing(sites, beijing, shanghai, cluster, ledger, build,
 
     print("A drill must not leave a user at another home.")
     cluster.change(f"switchover {users[0]}", confirm=users[0])
-    assert "failback" in cluster.screen("drill beijing --confirm beijing --reason x", code=REFUSED)
+    for name in "beijing", users[0]:
+        assert "failback" in cluster.screen(f"drill {name} --confirm {name} --reason x", REFUSED)
 
     print("Nor must it send users to a host that fails its probe.")
     shanghai.dovecot.kill()
