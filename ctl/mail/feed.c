@@ -49,7 +49,7 @@ static const char *ago(uint64_t at_ms, uint64_t now_ms, char span[SPAN_TEXT_SIZE
 
 static const struct column columns[] = {{"HOST", "host", AS_IS},
                                         {"SITE", "site", AS_IS},
-                                        {"STORE", "store", AS_IS},
+                                        {"STORE", "store", OR_DASH},
                                         {"NODE", "node", AS_IS},
                                         {"HEARD", "age_seconds", AS_SPAN},
                                         {"USERS", "users", AS_IS},
@@ -146,7 +146,7 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
     const Mq__FeedStatus *f = feed->status;
     char a[SPAN_TEXT_SIZE], name[TEXT_NAME_SIZE];
     bool has_store = f->store[0] != '\0';
-    screen_line(s, "%s: %s%s, site %s, mailfeed %s, running for %s", f->host,
+    screen_line(s, "%s: %s%s, site %s, mailfeed %s, started %s ago", f->host,
                 has_store ? "store " : "only Postfix", f->store, f->site, f->version,
                 ago(f->started_ms, now_ms, a));
     screen_line(s, "  heard by %s %s ago%s", feed->node, span_format(feed->age_ms, a),
@@ -155,6 +155,10 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
                                : "");
     if (has_store) {
         show_store(f, now_ms, s);
+    }
+    if (f->queue != NULL) {
+        screen_line(s, "  %s in the queues of Postfix",
+                    COUNT(f->queue->messages, "message", "messages"));
     }
     for (size_t i = 0; i < f->n_problems; i++) {
         const Mq__FeedProblem *t = f->problems[i];

@@ -188,8 +188,9 @@ static void show_cost(const Mq__Incident *i, struct screen *s)
     if (i->away[0] != '\0') {
         bool any = i->stranded > 0;
         text_format(text, sizeof(text),
-                    "Left behind in store %s: %s%s%sall mail that came after %s, and its queue. "
-                    "This mail is lost if the disks there have not survived",
+                    "Left behind in store %s: %s%s%sall mail that came after %s. So is what waited "
+                    "in the queues of lost hosts. This mail is lost if the disks there have not "
+                    "survived. Until they are back, clusterctl report lost-site SITE lists it",
                     i->away, any ? "at most " : "",
                     any ? COUNT(i->stranded, "message", "messages") : "",
                     any ? " without a copy, " : "",
@@ -468,7 +469,7 @@ static enum status check_five(struct ctl *c, const Mq__Incident *i, struct outco
 static json_t *judge_five(const struct outcome five[FIVE], struct screen *s)
 {
     static const char *const rows[FIVE][2] = {
-        [OF_SMTP] = {"smtp", "Postfix must greet within 200 ms: clusterctl doctor smtp"},
+        [OF_SMTP] = {"smtp", "each Postfix must greet within 200 ms: clusterctl doctor smtp feeds"},
         [OF_DNS] = {"dns", "clusterctl doctor dns"},
         [OF_LOGINS] = {"logins", "clusterctl doctor probes, and the log of Dovecot on that host"},
         [OF_STORES] = {"stores", "clusterctl copy status"},
@@ -547,8 +548,8 @@ enum status run_incident_close(struct ctl *c)
     } else if (s == OK && r.incident->over_ms == 0) {
         s = ctl_refuse(
             c, STATUS_CONFLICT,
-            "incident %u is still open. It is over when clusterctl status has been OK or "
-            "BLUE for 10 seconds",
+            "incident %u is still open. It is over when the status has been OK or BLUE for 10 "
+            "seconds, or no worse than YELLOW for 2 hours. clusterctl status says what is left",
             r.incident->number);
     } else if (s == OK && r.report != NULL) {
         s = ctl_refuse(c, STATUS_EXISTS,

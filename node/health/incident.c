@@ -176,7 +176,7 @@ void incident_step(struct incident *i, struct incident_watch *w, const Mq__Statu
     i->calm_ms = since(!bad, i->calm_ms, now_ms);
     i->told = state_of(i, verdict);
     if (w->well_ms != 0 && now_ms - w->well_ms >= INCIDENT_WELL_MS) {
-        i->over_ms = w->well_ms;
+        i->over_ms = w->well_ms > i->served_ms ? w->well_ms : i->served_ms;
     } else if (i->calm_ms != 0 && now_ms - i->calm_ms >= INCIDENT_CALM_MS) {
         i->over_ms = now_ms;
     }

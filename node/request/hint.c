@@ -183,7 +183,7 @@ static void note_feed(struct service *s, struct session *from)
     snprintf(from->feed, sizeof(from->feed), "%s", from->identity.name);
     if (!events_told(s->self->events, "MQ-EVENT-FEED-CONNECTED", from->feed)) {
         events_add(s->self->events, "MQ-EVENT-FEED-CONNECTED", EVENT_OK, from->feed, NULL,
-                   "the feed of %s is connected, store %s", from->feed, from->identity.store);
+                   "the feed of %s is connected", from->feed);
     }
 }
 
