@@ -572,8 +572,7 @@ const struct check checks[] = {
      .once = of_missing_feeds, .of_host = smtp},
     {"queues", "mail", "followed, nothing 4 days old",
      "clusterctl feed show HOST has the problems of a feed, and clusterctl queue list HOST its "
-     "mail. "
-     "See docs/mailqueue.md",
+     "mail. See docs/mailqueue.md",
      .once = of_missing_feeds, .of_host = queues},
     STORES("dovecot", "2.3 or 2.4, and known", " dovecot version "),
     STORES("users", "alike on the mail hosts", " users "),

@@ -187,14 +187,14 @@ static void show_cost(const Mq__Incident *i, struct screen *s)
     say(s, text);
     if (i->away[0] != '\0') {
         bool any = i->stranded > 0;
-        text_format(text, sizeof(text),
-                    "Left behind in store %s: %s%s%sall mail that came after %s. So is what waited "
-                    "in the queues of lost hosts. This mail is lost if the disks there have not "
-                    "survived. Until they are back, clusterctl report lost-site SITE lists it",
-                    i->away, any ? "at most " : "",
-                    any ? COUNT(i->stranded, "message", "messages") : "",
-                    any ? " without a copy, " : "",
-                    i->known_ms != 0 ? time_format(i->known_ms, time) : "an unknown time");
+        text_format(
+            text, sizeof(text),
+            "Left behind in store %s: %s%s%sall mail that came after %s. The queues of lost "
+            "hosts stayed there, too. This mail is lost if those disks have not survived. "
+            "While a site is away, clusterctl report lost-site SITE lists its mail",
+            i->away, any ? "at most " : "", any ? COUNT(i->stranded, "message", "messages") : "",
+            any ? " without a copy, and " : "",
+            i->known_ms != 0 ? time_format(i->known_ms, time) : "an unknown time");
         say(s, text);
     }
 }
