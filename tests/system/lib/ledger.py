@@ -24,6 +24,7 @@ from lib.dovecot import PASSWORD
 from lib.wait import TIMEOUT_SECONDS
 
 MESSAGE_ID = re.compile(rb"Message-ID: <(\d+@ledger\.test)>")
+FOLDER_IS_GONE = re.compile(r"\[NONEXISTENT]|Mailbox (doesn't exist|was deleted)|is inconsistent")
 LIST_REPLY = re.compile(r'\(.*?\) "." "?(.*?)"?')
 
 
@@ -154,7 +155,7 @@ class Client:
                     listed = folders(imap)
                     return [id for folder in listed for id, _ in self._read(imap, folder)]
             except OSError as error:  # the feed deletes a folder, perhaps the selected one
-                if not re.search(r"\[NONEXISTENT]|Mailbox (doesn't exist|was deleted)", str(error)):
+                if not FOLDER_IS_GONE.search(str(error)):
                     raise
                 with self.imap(at) as imap:
                     if folders(imap) == listed:
