@@ -42,14 +42,17 @@ uint64_t feed_word_age_ms(const struct feed_word *w, uint64_t now_ms)
 /* A host that gets or loses its Dovecot keeps its slot. */
 static struct feed_word *find(struct feed_table *t, const Mq__FeedStatus *s)
 {
-    for (uint32_t i = 0; i < t->n; i++) {
-        const Mq__FeedStatus *old = t->words[i].status;
-        if (strcmp(old->host, s->host) == 0 &&
-            (strcmp(old->store, s->store) == 0 || old->store[0] == '\0' || s->store[0] == '\0')) {
-            return &t->words[i];
+    struct feed_word *changed = NULL;
+    for (struct feed_word *w = t->words; w < t->words + t->n; w++) {
+        if (strcmp(w->status->host, s->host) != 0) {
+            continue;
         }
+        if (strcmp(w->status->store, s->store) == 0) {
+            return w;
+        }
+        changed = w->status->store[0] == '\0' || s->store[0] == '\0' ? w : changed;
     }
-    return NULL;
+    return changed;
 }
 
 /* A free slot, or the slot of the feed that is silent longest. NULL: no feed is silent. */

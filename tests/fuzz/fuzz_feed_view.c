@@ -33,7 +33,7 @@ static void check_table(void)
     must(t->n <= FEEDS_MAX);
     for (uint32_t i = 0; i < t->n; i++) {
         const Mq__FeedStatus *s = t->words[i].status;
-        must(s != NULL && s->host[0] != '\0' && s->store[0] != '\0');
+        must(s != NULL && s->host[0] != '\0');
         must(strlen(s->host) <= FEED_STORE_BYTES_MAX && s->n_problems <= FEED_PROBLEMS_MAX);
         must(mq__feed_status__get_packed_size(s) <= FEED_STATUS_BYTES_MAX);
         must(memchr(t->words[i].node, '\0', sizeof(t->words[i].node)) != NULL);

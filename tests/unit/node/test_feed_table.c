@@ -62,6 +62,9 @@ static void one_host_may_run_a_feed_a_store(void)
     CHECK_EQ(feed_table_put(&table, word("mx1", "a", 1, packed), "bj1", 0, 0, 1), OK);
     CHECK_EQ(feed_table_put(&table, word("mx1", "b", 1, packed), "bj1", 0, 0, 1), OK);
     CHECK_EQ(table.n, 2);
+    CHECK_EQ(feed_table_put(&table, word("mx1", "", 0, packed), "bj1", 0, 0, 2), OK);
+    CHECK_EQ(feed_table_put(&table, word("mx1", "b", 1, packed), "bj1", 0, 0, 3), OK);
+    CHECK(strcmp(table.words[0].status->store, table.words[1].status->store) != 0);
     feed_table_deinit(&table);
 }
 
