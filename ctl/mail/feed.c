@@ -156,7 +156,7 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
     if (has_store) {
         show_store(f, now_ms, s);
     }
-    if (f->queue != NULL) {
+    if (f->queue != NULL && !feed->silent) {
         screen_line(s, "  %s in the queues of Postfix",
                     COUNT(f->queue->messages, "message", "messages"));
     }

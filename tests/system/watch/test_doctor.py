@@ -164,7 +164,7 @@ def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shangh
     finds(cluster, {"quorum"})
 
 
-@pytest.mark.seconds(20)
+@pytest.mark.seconds(40)
 def test_a_lost_relay_counts_until_its_queue_is_forgotten(cluster, beijing, shanghai):
     def results():
         return [row["result"] for row in checks(cluster, "feeds", "smtp", "queues")]
@@ -180,7 +180,9 @@ def test_a_lost_relay_counts_until_its_queue_is_forgotten(cluster, beijing, shan
     cluster.start_nodes()
     eventually(lambda: checks(cluster, "feeds")[0]["value"],
                equals="burns has a queue, but no feed")
-    relays[1].stop()
+    eventually(lambda: "in the queues" in cluster.screen("feed show retires"))
+    relays[1].kill()
+    eventually(lambda: cluster.ask("feed show retires")["feeds"][0]["silent"])
 
     cluster.ctl("queue forget burns", code=EXIT_NOT_CONFIRMED)
     for name in "burns", "retires":
@@ -188,6 +190,7 @@ def test_a_lost_relay_counts_until_its_queue_is_forgotten(cluster, beijing, shan
         cluster.change(f"queue forget {name}", confirm=name)
     finds(cluster, {"feeds", "smtp", "queues"}, "ok")
     assert "no queue of nix is recorded" in cluster.screen("queue list nix")
+    assert "in the queues" not in cluster.screen("feed show retires")
 
 
 @pytest.mark.seconds(60)
