@@ -443,7 +443,7 @@ static const struct problem_row {
      "check whether the mail disk of that host is full. The log of Dovecot there has the reason"},
     {PROBLEM_PROBE_SMTP, CAUSE_NONE, "this host takes no mail, because Postfix does not greet: %n",
      "start Postfix on that host, or look at its log. It must listen at the host's address in "
-     "[routing] hosts or [probe] smtp_address, or [probe] smtp_port must be 0"},
+     "[routing] hosts or [probe] smtp_address, at the port [probe] smtp_port"},
     {PROBLEM_PROBE_PARTNER, CAUSE_NONE, "from here, the probe of the host of store %n fails: %n",
      "check the ports 24 and 143 between the mail hosts, and that both have the same [probe] user"},
     {PROBLEM_PROBE_PARTNER, CAUSE_SMTP, "from here, Postfix of store %n does not greet: %n",
