@@ -82,6 +82,17 @@ const struct cluster_setting cluster_setting_rows[] = {
                       "least time between two automatic failovers of a pair of stores"),
      "for so long after a failover these two hosts are not fenced, and their users do not move",
      false},
+    {SETTING_LIST("queue", "takeover", S, takeovers, "",
+                  "the last takeover of each store's queue; a failover and clusterctl queue "
+                  "takeover write it"),
+     "with a higher number the partner replays the shadows of that host", false},
+    {SETTING_LIST("queue", "alone", S, alone, "",
+                  "the last time in which a store's host accepted mail without a second shadow; "
+                  "the feeds write it"),
+     "the loss report trusts these times. Do not change them by hand", false},
+    {SETTING_STRING("queue", "emergency", S, emergency, "",
+                    "until when only users and partners may send; clusterctl emergency writes it"),
+     "the mail hosts follow within two seconds", false},
     {SETTING_LIST("mail", "domains", S, mail_domains, "",
                   "the domains whose mail you take and send"),
      "clusterctl doctor checks their MX and SPF records", false},
@@ -147,9 +158,10 @@ enum status cluster_setting_check(const struct cluster_setting *s, const char *v
             status =
                 error_set(e, STATUS_INVALID, "%s is not STORE=STORE@host:port", list->items[i]);
         } else if (is == NULL && s->row.offset != offsetof(S, mail_domains)) {
-            status =
-                error_set(e, STATUS_INVALID, "%s: %s is not %s", s->row.key, list->items[i],
-                          s->row.offset == offsetof(S, mail_hosts) ? "SITE=NAME" : "PATTERN=SHARD");
+            status = error_set(e, STATUS_INVALID, "%s: %s is not %s", s->row.key, list->items[i],
+                               s->row.offset == offsetof(S, mail_hosts)    ? "SITE=NAME"
+                               : s->row.offset == offsetof(S, user_shards) ? "PATTERN=SHARD"
+                                                                           : "STORE=TIME");
         }
     }
     return status;

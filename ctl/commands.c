@@ -54,8 +54,11 @@ const struct noun nouns[] = {
     {"report", "what you would lose with a site", "Reports ask every shard. They change nothing."},
     {"queue", "mail that waits in the Postfix queue of a host",
      "Feeds report the mail queues of their hosts, and what became of each message according to "
-     "the log. The messages themselves are not copied: if a host is lost, its queued mail is lost "
-     "too. But you know which messages it had."},
+     "the log. With [postfix] shadow, the other site also has each message, and can take the queue "
+     "over. Without that, you only know which messages a lost host had."},
+    {"emergency", "take mail only from users and partners, for a time",
+     "During an outage one site may have to carry all mail. Strangers then get a 451, and send "
+     "their mail later. This needs [postfix] shadow on the mail hosts."},
     {"dict", "replicated dictionary entries",
      "An entry is shared by all users or, with --user, belongs to one. If the outcome of a write "
      "is unknown, clusterctl repeats the write until it is known. The write is carried out only "
@@ -839,6 +842,46 @@ const struct command commands[] = {
      .examples = {{"queue forget mx1 --plan", "what would be removed, of all its instances"},
                   {"queue forget mx1 postfix-out --confirm mx1 --reason CHG-92", "remove one"}},
      .run = run_queue_forget},
+    {.words = "queue takeover",
+     .summary = "let the other site deliver the queued mail of a lost host",
+     .text =
+         "The partner gives its shadows to its own Postfix, important users first. It leaves out "
+         "what is delivered already. Each failover of a silent host does this by itself. When the "
+         "host returns, it removes these messages before its Postfix starts.\n\n"
+         "A host that runs keeps its waiting mail. Then only the mail is replayed that has "
+         "vanished from its queue, for example with a disk.",
+     .args = "HOST",
+     .marks = LEADER | DANGER,
+     .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
+     .examples = {{"queue takeover mx1 --plan", "what would be replayed"}},
+     .run = run_queue_takeover},
+    {.words = "trace",
+     .summary = "the way of one message at both sites",
+     .text =
+         "ID is a Message-ID or a queue ID. The steps are: accepted, shadowed at the other site, "
+         "delivered, copied, and after a takeover found or replayed. The mail hosts keep them "
+         "for 7 days, if they have [postfix] shadow.",
+     .args = "ID",
+     .marks = COMMAND_TABLE,
+     .timeout_ms = 12000,
+     .examples = {{"trace 20270101.4711@example.org", "by its Message-ID"}},
+     .run = run_trace},
+    {.words = "emergency on",
+     .summary = "answer the mail of strangers with 451, for a time",
+     .text = "Users who have logged in may still send, and so may the mail host itself. The file "
+             "names more senders, one on each line: an IP address, a network, a domain, or a mail "
+             "address. Anybody can claim a domain or a mail address, so prefer networks.\n\n"
+             "The hosts follow within two seconds. Status is yellow until the time has passed.",
+     .flags = {"for", "allow"},
+     .marks = LEADER,
+     .examples = {{"emergency on --for 2h --allow partners.txt", "it ends by itself"}},
+     .run = run_emergency_on},
+    {.words = "emergency off",
+     .summary = "take the mail of all senders again",
+     .text = "Their servers have kept it, and try again by themselves.",
+     .marks = LEADER,
+     .examples = {{"emergency off", "before its time has passed"}},
+     .run = run_emergency_off},
     {.words = "dict get",
      .summary = "read a dictionary entry",
      .text = "Prints the value and nothing else, so that a script can use it.",

@@ -1,5 +1,5 @@
 /* `mailfeed configure` puts our own file into Dovecot's conf.d (mailhost/dovecot/own_file.h). Root
- * runs it, and it blocks. It changes no file of the administrator.
+ * runs it, and it blocks. It changes no file that the administrator has made for Dovecot.
  *
  *   1. It reads Dovecot's settings, and refuses those beside which the file would do harm.
  *   2. It shows the file, and asks.
@@ -16,10 +16,11 @@
 #include "mailhost/base/feed_config.h"
 
 enum configure_mode {
-    CONFIGURE_ASK,   /* without a terminal it only shows the file, and fails */
-    CONFIGURE_YES,   /* it does not ask */
-    CONFIGURE_PRINT, /* it prints the settings, and changes nothing */
-    CONFIGURE_UNDO   /* it removes the file and the map, and leaves the kept mail */
+    CONFIGURE_ASK,         /* without a terminal it only shows the file, and fails */
+    CONFIGURE_YES,         /* it does not ask */
+    CONFIGURE_PRINT,       /* it prints the settings, and changes nothing */
+    CONFIGURE_UNDO,        /* it removes the file and the map, and leaves the kept mail */
+    CONFIGURE_UNDO_POSTFIX /* only for configure_postfix() */
 };
 
 /* With [routing] hosts, config->store must be set. Tells its steps on stdout. Dovecot's own
@@ -27,6 +28,13 @@ enum configure_mode {
  * `e` names what the administrator must change. IO: a file or doveadm has failed. */
 enum status configure_run(const struct feed_config *config, enum configure_mode mode,
                           struct error *e);
+
+/* Brings the settings of Postfix in line with [postfix] shadow (mailhost/shadow/postfix_setup.h),
+ * and reloads it. CANCELED, CONFLICT and IO as above. */
+enum status configure_postfix(const struct feed_config *c, enum configure_mode mode,
+                              struct error *e);
+/* `mailfeed wait`. false: the feed has not said in time that Postfix may start. */
+bool configure_wait(const struct feed_config *c);
 
 /* `mailfeed erase` uses these steps, too. */
 /* Sets config->names. IO. */

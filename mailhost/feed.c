@@ -389,6 +389,7 @@ static void run_visit(struct feed *f, enum turn_lane lane)
     slot->visit.dovecot = u->quick && f->world.quick ? &slot->dovecot : NULL;
     u->quick = false;
     slot->visit.started_ms = now_ms(f);
+    slot->feed = f;
     slot->used = true;
     slot->lane = lane;
     f->running++;
@@ -431,9 +432,10 @@ void feed_notify_text(const struct feed *f, char out[FEED_NOTIFY_TEXT_MAX])
     if (f->state != FEED_RUNS) {
         snprintf(out, FEED_NOTIFY_TEXT_MAX, "stopping: %u visits under way", f->running);
     } else if (!uplink_ready(&f->uplink)) {
-        text_format(out, FEED_NOTIFY_TEXT_MAX, "no node answers%s; trying %s%s%s",
-                    f->homes.mode == MODE_AUTO ? "" : ", mail is not affected",
-                    uplink_node(&f->uplink), f->uplink.why[0] != '\0' ? ": " : "", f->uplink.why);
+        text_format(
+            out, FEED_NOTIFY_TEXT_MAX, "no node answers%s; trying %s%s%s",
+            f->homes.mode == MODE_AUTO || f->shadows != NULL ? "" : ", mail is not affected",
+            uplink_node(&f->uplink), f->uplink.why[0] != '\0' ? ": " : "", f->uplink.why);
     } else {
         snprintf(out, FEED_NOTIFY_TEXT_MAX,
                  "reporting to %s: %s, %llu waiting, %llu without a shard, %s",
@@ -478,6 +480,7 @@ static void on_tick(void *arg, uint64_t monotonic_ms)
         feed_sweep_now(f);
     }
     feed_copy_tick(f);
+    feed_shadow_tick(f);
     facts_tick(&f->facts);
     next_stop_step(f);
     run_visits(f);
@@ -690,6 +693,9 @@ static void on_foreign(struct uplink *u)
 static void on_event(struct uplink *u, const Mq__Event *event)
 {
     struct feed *f = u->arg;
+    if (event->body_case == MQ__EVENT__BODY_TRACE && f->shadows != NULL) {
+        trace_ask(&f->shadows->spool.trace, event->trace);
+    }
     if (event->body_case != MQ__EVENT__BODY_TOUCH) {
         return;
     }
@@ -776,6 +782,9 @@ static void close_all(struct feed *f)
     f->state = FEED_CLOSING;
     hints_close(&f->hints);
     feed_copy_stop(f);
+    if (f->shadows != NULL) {
+        shadows_close(f->shadows);
+    }
     uv_close((uv_handle_t *)&f->sweep_timer, NULL);
     uv_close((uv_handle_t *)&f->stop_timer, NULL);
     uplink_stop(&f->uplink);
@@ -814,7 +823,7 @@ static void next_stop_step(struct feed *f)
 {
     if (f->state != FEED_STOPPING || !lease_stop(&f->lease) || f->running > 0 ||
         f->sweep.step != SWEEP_IDLE || hinted_looks(&f->hinted) ||
-        f->queues.state != QUEUE_SET_OFF) {
+        f->queues.state != QUEUE_SET_OFF || (f->shadows != NULL && !shadows_stop(f->shadows))) {
         return;
     }
     f->state = FEED_RELEASING;
@@ -883,8 +892,17 @@ static void on_signal(void *arg, int number)
     }
 }
 
+static void on_turn(void *arg)
+{
+    struct feed *f = arg;
+    feed_copy_turn(f);
+    if (f->shadows != NULL && f->state != FEED_CLOSING) {
+        shadows_turn(f->shadows);
+    }
+}
+
 const struct loop_ops feed_loop_ops = {
-    .turn = feed_copy_turn, .flush = connection_flush_all, .tick = on_tick, .signal = on_signal};
+    .turn = on_turn, .flush = connection_flush_all, .tick = on_tick, .signal = on_signal};
 
 /* ---- the start ---- */
 
@@ -935,6 +953,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     f->status.revoked = on_revoked;
     f->status.queues = &f->queues;
     enum status s = feed_copy_open(f, e);
+    s = s == OK ? feed_shadow_open(f, e) : s;
     s = s == OK && f->tls != NULL ? tls_context_revoke(f->tls, &f->homes.revoked, e) : s;
     if (s != OK) {
         return s;
@@ -942,9 +961,6 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
     f->slots = calloc(config->imap_children_max, sizeof(*f->slots));
     if (f->slots == NULL) {
         return error_set(e, STATUS_NO_MEMORY, "out of memory");
-    }
-    for (uint64_t i = 0; i < config->imap_children_max; i++) {
-        f->slots[i].feed = f;
     }
     random_init_system(&r);
     snprintf(f->holder, sizeof(f->holder), "%s/%016llx", config->host,
@@ -975,6 +991,7 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
         return error_set(e, s, "out of memory");
     }
     feed_copy_start(f);
+    feed_shadow_start(f);
     must(uv_timer_init(f->loop, &f->sweep_timer) == 0);
     must(uv_timer_init(f->loop, &f->stop_timer) == 0);
     f->sweep_timer.data = f->stop_timer.data = f;
@@ -990,6 +1007,10 @@ enum status feed_start(struct feed *f, struct loop *loop, const struct feed_conf
 
 void feed_deinit(struct feed *f)
 {
+    if (f->shadows != NULL) {
+        shadows_deinit(f->shadows);
+        free(f->shadows);
+    }
     feed_copy_deinit(f);
     roster_deinit(&f->roster);
     sweep_deinit(&f->sweep);

@@ -105,6 +105,8 @@ struct feed {
     struct serving serving;
     struct takeover takeover;
     struct handover handover;
+    struct shadows *shadows; /* NULL: it makes none */
+    uint64_t leftover_ms;    /* then: when it looks for our milter in main.cf again */
     struct feed_counters counters;
     struct problems problems;
     struct feed_status status;
@@ -153,10 +155,15 @@ void feed_copy_visits(struct feed *f, struct feed_user *u);
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v);
 /* true: this has dealt with the hint. */
 bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint);
-void feed_copy_turn(void *feed);
+void feed_copy_turn(struct feed *f);
 void feed_copy_tick(struct feed *f);
 void feed_copy_stop(struct feed *f);
 void feed_copy_deinit(struct feed *f);
+/* feed_shadow.c. INVALID, NO_MEMORY, or an error of shadows_open(). */
+enum status feed_shadow_open(struct feed *f, struct error *e);
+/* After feed_copy_start(). */
+void feed_shadow_start(struct feed *f);
+void feed_shadow_tick(struct feed *f);
 /* The sentence for `systemctl status`. */
 void feed_notify_text(const struct feed *f, char out[FEED_NOTIFY_TEXT_MAX]);
 /* After the loop has ended. */

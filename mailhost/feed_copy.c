@@ -100,6 +100,9 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     }
     handover_visited(&f->handover, u, v);
     takeover_visited(&f->takeover, u->name);
+    if (v->inbox_held && f->shadows != NULL && is_at_home(f, u)) { /* a repair may follow */
+        (void)shadows_lose(f->shadows, u->name, f->homes.times[TIMES_OWN].safe_ms, 0);
+    }
     if (v->homeless) {
         homes_forgotten(&f->homes, u->name);
     }
@@ -478,7 +481,7 @@ static void start_lease(struct feed *f)
     f->lease = (struct lease){.config = &f->config,
                               .homes = &f->homes,
                               .problems = &f->problems,
-                              .promise = {.loop = f->connections, .tls = &f->tls}};
+                              .promise.dialer = {.loop = f->connections, .tls = &f->tls}};
     lease_start(&f->lease);
     f->probes = (struct probes){.loop = f->loop, .config = &f->config, .problems = &f->problems};
     f->serving = (struct serving){.loop = f->loop, .config = &f->config, .problems = &f->problems};
@@ -491,7 +494,8 @@ static void tick_lease(struct feed *f)
     l->host.probed = probes_have_passed(&f->probes);
     l->host.denies = routes_can_deny(&f->routes);
     l->host.mapped = l->state.place.lost && l->state.place.stage == PAIR_MOVED &&
-                     l->seen_loop_ms != 0 && routes_written(&f->routes, l->seen_loop_ms);
+                     l->seen_loop_ms != 0 && routes_written(&f->routes, l->seen_loop_ms) &&
+                     (f->shadows == NULL || shadows_are_cleared(f->shadows, l->seen_loop_ms));
     l->host.sick =
         problem_find(&f->problems, PROBLEM_DOVECOT, "") != NULL || probes_fail(&f->probes);
     lease_tick(l);
@@ -583,6 +587,9 @@ static void on_settings(void *arg, const Mq__FeedAnswer *a)
     homes_keep_partner(&f->homes, a->copy_to, f->status.settings_version);
     homes_keep_mode(&f->homes, a->mode);
     follow_partner(f, a->copy_to);
+    if (f->shadows != NULL) {
+        shadows_settings(f->shadows, a, f->status.sent_ms);
+    }
 }
 
 /* Any user of this host can take the port first. The feed does all its other work meanwhile. */
@@ -673,9 +680,8 @@ bool feed_copy_resumed(struct feed *f)
     return f->resume.read;
 }
 
-void feed_copy_turn(void *feed)
+void feed_copy_turn(struct feed *f)
 {
-    struct feed *f = feed;
     if (feed_copy_resumed(f)) {
         copier_turn(&f->copiers[COPY_PARTNER]);
         copier_turn(&f->copiers[COPY_THIRD]);

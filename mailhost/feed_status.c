@@ -80,6 +80,11 @@ static void fill_host(const struct feed_status *s, struct host_box *box, Mq__Fee
     out->queue = queue_set_count(s->queues, &box->queue) ? &box->queue : NULL;
     out->kept_total = s->kept_total != NULL ? *s->kept_total : 0;
     out->scrub_interval_ms = c->scrub_interval_ms;
+    out->has_postfix = c->postfix;
+    if (s->shadows != NULL) {
+        out->shadows = &s->shadows->status;
+        out->trace = trace_answer(&s->shadows->spool.trace, uv_now(s->world->loop));
+    }
 }
 
 static enum status submit(struct feed_status *s, struct call *call, bool last)
@@ -165,7 +170,8 @@ enum status feed_status_send_last(struct feed_status *s, void (*done)(struct cal
 static void on_timer(uv_timer_t *t)
 {
     struct feed_status *s = t->data;
-    if (s->sent_ms == 0 || uv_now(s->world->loop) >= s->sent_ms + FEED_STATUS_MS ||
+    uint64_t pause_ms = s->shadows != NULL ? FEED_STATUS_FAST_MS : FEED_STATUS_MS;
+    if (s->sent_ms == 0 || uv_now(s->world->loop) >= s->sent_ms + pause_ms ||
         s->sent_version != s->world->problems->version) {
         feed_status_send(s);
     }

@@ -10,11 +10,13 @@
 #include "mailhost/probe.h"
 #include "mailhost/queue/queue_set.h"
 #include "mailhost/routes.h"
+#include "mailhost/shadow/shadows.h"
 #include "proto/store_facts.h"
 
 #define FEED_VERSION        "0.1.0"
 #define FEED_STATUS_MS      3000u
 #define FEED_STATUS_POLL_MS 500u
+#define FEED_STATUS_FAST_MS 900u /* instead, with shadows: orders come in the answer */
 
 struct feed_status {
     const struct visit_world *world; /* borrowed, as the next two */
@@ -26,6 +28,7 @@ struct feed_status {
     const uint64_t *kept_total;
     const struct routes *routes;
     const struct lease *lease;
+    struct shadows *shadows;                              /* NULL: there are none */
     void (*settings)(void *arg, const Mq__FeedAnswer *a); /* arg is that of the world */
     void (*revoked)(void *arg, const Mq__FeedAnswer *a);
     uint64_t settings_version;

@@ -24,19 +24,23 @@ static const struct program program = {
     .name = "mailfeed",
     .summary = "reports what a mail server holds to a Mailquorum cluster",
     .synopsis = {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
-                 "mailfeed configure [--yes | --print | --undo] [CONFIG]",
-                 "mailfeed erase USER [--yes] [CONFIG]", "mailfeed --helper CONFIG",
-                 "mailfeed --print-config"},
+                 "mailfeed configure [--yes | --print | --undo | --undo-postfix] [CONFIG]",
+                 "mailfeed erase USER [--yes] [CONFIG]", "mailfeed wait [CONFIG]",
+                 "mailfeed --helper CONFIG | --print-config"},
     .text =
         "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
         "and reports them to the nodes of the cluster. After a restart it goes on where it "
         "stopped. It can also copy the mail to another site. Mail goes on when "
-        "mailfeed does not run, except in the mode auto (mailguard(8)).\n\nTo copy mail, run "
+        "mailfeed does not run, except in the mode auto (mailguard(8)) or with [postfix] shadow = "
+        "require.\n\nTo copy mail, run "
         "mailfeed configure once as root. It shows a "
         "file for Dovecot's conf.d, asks, writes the file, checks it, reloads Dovecot, and tries "
         "it. With this file Dovecot tells mailfeed about each change, and keeps the copies of "
         "deleted mail. With [routing] hosts it also sends each login and each delivery to the "
-        "user's home. Your own files stay as they are.\n\nmailfeed erase removes the copy and the "
+        "user's home. Your own files for Dovecot stay as they are. With [postfix] shadow it also "
+        "changes the settings of Postfix by postconf, after it has shown them.\n\nmailfeed wait "
+        "ends when the messages that the other site has taken over are out of the queue, or after "
+        "60 s. systemd runs it before Postfix.\n\nmailfeed erase removes the copy and the "
         "kept mail of one user from this host at once. It shows what it removes, and asks. It "
         "refuses a user who is at home here, unless Dovecot no longer knows the user.\n\nmailfeed "
         "is two processes. The feed "
@@ -51,8 +55,9 @@ static const struct program program = {
                 {"--print-config", "print every setting with its default"},
                 {"--debug", "write more log lines"},
                 {"--yes", "configure and erase: do not ask"},
-                {"--print", "configure: only print the settings for Dovecot"},
-                {"--undo", "configure: remove the file; kept mail stays"},
+                {"--print", "configure: only print the settings"},
+                {"--undo", "configure: remove all our settings; kept mail stays"},
+                {"--undo-postfix", "configure: remove only those in Postfix"},
                 {"--help", "print this text"}},
     .exits = {{"0", "done"},
               {"1", "--once could not report everything, or configure or erase has failed"},
@@ -61,6 +66,7 @@ static const struct program program = {
     .files = {{CONFIG_FILE, "the configuration"},
               {"/etc/dovecot/conf.d/zz-mailquorum.conf", "the file of mailfeed configure"},
               {"/var/lib/mailfeed/homes", "the cluster, the partner and the home of each user"},
+              {"/var/lib/mailfeed/shadows", "the queue files of both hosts"},
               {"/var/lib/mailquorum-kept", "the copies of deleted mail"},
               {"/var/lib/mailquorum-map", "where Dovecot looks up the home of each user"}},
     .see_also = {"clusterctl(1)", "mailfeed.conf(5)", "mailguard(8)", "mailquorumd(8)"},
@@ -118,7 +124,7 @@ static int run(const struct feed_config *config, struct tls_context *tls, bool o
         return 1;
     }
     /* The trial, two probes and name lookups may all wait for a dead site. A sync must not. */
-    setenv("UV_THREADPOOL_SIZE", "8", 0);
+    setenv("UV_THREADPOOL_SIZE", config->shadow != SHADOWS_OFF ? "24" : "8", 0);
     int code = EXIT_CONFIG;
     if (feed_start(f, loop, config, tls, once, &e) != OK) {
         fprintf(stderr, "mailfeed: %s\n", e.text);
@@ -148,6 +154,16 @@ static bool identify(struct feed_config *config, struct error *e)
     return true;
 }
 
+/* Postfix comes first, so that a fault of Dovecot cannot leave it with a milter that is gone. An
+ * undo must be able to refuse before anything has changed. */
+static enum status configure_both(const struct feed_config *c, enum configure_mode mode,
+                                  struct error *e)
+{
+    enum status s = mode == CONFIGURE_UNDO ? configure_run(c, mode, e) : OK;
+    s = s == OK ? configure_postfix(c, mode, e) : s;
+    return s == OK && mode < CONFIGURE_UNDO ? configure_run(c, mode, e) : s;
+}
+
 static int configure(int argc, char **argv)
 {
     static struct feed_config config;
@@ -163,6 +179,8 @@ static int configure(int argc, char **argv)
             mode = CONFIGURE_PRINT;
         } else if (strcmp(argv[i], "--undo") == 0 && mode != CONFIGURE_PRINT) {
             mode = CONFIGURE_UNDO;
+        } else if (strcmp(argv[i], "--undo-postfix") == 0 && mode != CONFIGURE_PRINT) {
+            mode = CONFIGURE_UNDO_POSTFIX;
         } else if (argv[i][0] == '-' || file != NULL) {
             fprintf(stderr, "mailfeed: unexpected argument '%s'\n", argv[i]);
             return usage(stderr);
@@ -171,8 +189,8 @@ static int configure(int argc, char **argv)
         }
     }
     bool loaded = feed_config_load(file != NULL ? file : CONFIG_FILE, &config, &e) == OK &&
-                  (config.routes_n == 0 || mode == CONFIGURE_UNDO || identify(&config, &e));
-    if (!loaded || configure_run(&config, mode, &e) != OK) {
+                  (config.routes_n == 0 || mode >= CONFIGURE_UNDO || identify(&config, &e));
+    if (!loaded || configure_both(&config, mode, &e) != OK) {
         fflush(stdout);
         fprintf(stderr, "mailfeed: %s\n", e.text);
         return loaded ? 1 : EXIT_CONFIG;
@@ -211,19 +229,32 @@ static int erase(int argc, char **argv)
     return 0;
 }
 
-int main(int argc, char **argv)
+/* Postfix must start in the end, whatever is wrong with us. */
+static int wait_for_feed(int argc, char **argv)
+{
+    static struct feed_config config;
+    struct error e = {0};
+    const char *file = argc > 2 ? argv[2] : CONFIG_FILE;
+    if (argc > 3 || file[0] == '-') {
+        return usage(strcmp(file, "--help") == 0 ? stdout : stderr);
+    }
+    if (access(file, F_OK) == 0 && feed_config_load(file, &config, &e) != OK) {
+        fprintf(stderr, "mailfeed: %s\n", e.text);
+    } else if (!configure_wait(&config)) {
+        puts(
+            "It is not known whether the other site has taken over this queue. If it has, some "
+            "mail arrives twice.");
+    }
+    return 0;
+}
+
+static int serve(int argc, char **argv)
 {
     static struct feed_config config;
     struct tls_context *tls;
     struct error e = {0};
     bool check = false, once = false, helper = false;
     const char *file = NULL, *socket = NULL;
-    if (argc > 1 && strcmp(argv[1], "configure") == 0) {
-        return configure(argc, argv);
-    }
-    if (argc > 1 && strcmp(argv[1], "erase") == 0) {
-        return erase(argc, argv);
-    }
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0) {
             return usage(stdout);
@@ -282,4 +313,13 @@ int main(int argc, char **argv)
     }
     signal(SIGPIPE, SIG_IGN);
     return run(&config, tls, once);
+}
+
+int main(int argc, char **argv)
+{
+    const char *command = argc > 1 ? argv[1] : "";
+    return strcmp(command, "configure") == 0 ? configure(argc, argv)
+           : strcmp(command, "erase") == 0   ? erase(argc, argv)
+           : strcmp(command, "wait") == 0    ? wait_for_feed(argc, argv)
+                                             : serve(argc, argv);
 }

@@ -15,22 +15,26 @@ enum { EXIT_USAGE = 64 };
 static const struct program program = {
     .name = "mailguard",
     .summary = "stops the mail server of this host when its users may move to the other site",
-    .synopsis = {"mailguard [OPTION]... CGROUP...", "mailguard [OPTION]... check",
+    .synopsis = {"mailguard [OPTION]... CGROUP...", "mailguard [OPTION]... check [postfix]",
                  "mailguard [OPTION]... serve DURATION"},
     .text =
         "In the mode auto, mailfeed brings the guard a lease every second. It comes from the "
         "cluster or from the partner, and lasts ten seconds. When it ends, the guard kills each "
         "process in the cgroups. So the partner can take the users, and no user is served twice. "
-        "In other modes the guard does nothing.\n\nA CGROUP is an absolute path, or a name such as "
+        "In other modes the guard does nothing. With shadows it stops Postfix, too, because the "
+        "partner takes over its queue.\n\nA CGROUP is an absolute path, or a name such as "
         "system.slice/dovecot.service.\n\nmailguard check says whether the mail server may start. "
-        "systemd runs it before Dovecot. If the answer is no, the guard starts Dovecot with the "
+        "systemd runs it before Dovecot and Postfix. If the answer is no, the guard starts them "
+        "with the "
         "next lease.\n\nmailguard serve 2h lets this host serve its own users without a lease. "
         "Use it only if you know that the other mail host is off. It ends after this time, with "
         "mailguard serve 0s, with a reboot, or when the cluster moves the users.",
     .options = {{"CGROUP", "what to kill, such as system.slice/dovecot.service"},
-                {"check", "say whether the mail server may start"},
+                {"check [postfix]", "say whether the mail server may start"},
                 {"serve DURATION", "serve without a lease; only if the other mail host is off"},
-                {"--start COMMAND", "starts the mail server again; for the shell"},
+                {"--start COMMAND", "starts Dovecot again; for the shell"},
+                {"--postfix CGROUP", "has Postfix; may be given twice"},
+                {"--start-postfix COMMAND", "starts Postfix again"},
                 {"--user NAME", "the user of mailfeed; default: mailfeed"},
                 {"--state DIRECTORY", "default: " GUARD_STATE_DIRECTORY},
                 {"--run DIRECTORY", "default: " GUARD_RUN_DIRECTORY},
@@ -88,13 +92,14 @@ static int run(struct guard_options *o, char **words)
         return serve(o, words + 1);
     }
     if (strcmp(words[0], "check") == 0) {
-        bool may = guard_check(o);
+        bool of_postfix = words[1] != NULL && strcmp(words[1], "postfix") == 0;
+        bool may = guard_check(o, of_postfix ? GUARD_POSTFIX : GUARD_DOVECOT);
         puts(may ? "The mail server may run."
                  : "This host has no lease. mailguard starts the mail server when mailfeed brings "
                    "one.\nIf you know that the other mail host is off: mailguard serve 2h");
         return !may;
     }
-    for (o->cgroups = words; *words != NULL; words++) {
+    for (o->servers[GUARD_DOVECOT].cgroups = words; *words != NULL; words++) {
         if (strchr(*words, '/') == NULL || **words == '-') {
             fprintf(stderr, "mailguard: '%s' is neither a command nor a cgroup\n", *words);
             return usage(stderr);
@@ -107,14 +112,19 @@ int main(int argc, char **argv)
 {
     struct guard_options o = {
         .state = GUARD_STATE_DIRECTORY, .run = GUARD_RUN_DIRECTORY, .user = "mailfeed"};
+    const char *postfix[3] = {NULL};
     int i = 1;
+    o.servers[GUARD_POSTFIX].cgroups = (char *const *)postfix;
     umask(0022);
     for (; i < argc && argv[i][0] == '-'; i += 2) {
         const char **value = strcmp(argv[i], "--state") == 0   ? &o.state
                              : strcmp(argv[i], "--run") == 0   ? &o.run
                              : strcmp(argv[i], "--user") == 0  ? &o.user
-                             : strcmp(argv[i], "--start") == 0 ? &o.start
-                                                               : NULL;
+                             : strcmp(argv[i], "--start") == 0 ? &o.servers[GUARD_DOVECOT].start
+                             : strcmp(argv[i], "--start-postfix") == 0
+                                 ? &o.servers[GUARD_POSTFIX].start
+                             : strcmp(argv[i], "--postfix") == 0 ? &postfix[postfix[0] != NULL]
+                                                                 : NULL;
         if (strcmp(argv[i], "--man") == 0) {
             program_man(&program, "Mailquorum " MAILQUORUM_VERSION, stdout);
             return 0;

@@ -19,7 +19,7 @@
 
 #include "mailhost/base/feed_config.h"
 #include "mailhost/base/problem.h"
-#include "mailhost/talk.h"
+#include "mailhost/base/talk.h"
 
 #define PROBE_PAUSE_MS 10000u
 #define PROBE_AGAIN_MS 2000u  /* instead, after a failure */

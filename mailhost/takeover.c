@@ -129,6 +129,10 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         const Mq__Mailbox *m = result->mailboxes[i];
         const Mq__StoreCursor *here = user_record_store(m, u->takeover->config->store);
         struct takeover_box *b = find_box(u, m->guid);
+        const Mq__StoreCursor *home = user_record_store(m, u->user->home.store);
+        u->lacks |= home != NULL && (here != NULL ? here->missing_ms != 0 || here->diverged > 0 ||
+                                                        here->messages < home->messages
+                                                  : home->messages > 0);
         u->facts.recorded++;
         u->facts.behind |= is_behind(u, m, here);
         u->facts.reported += here != NULL;
@@ -149,7 +153,11 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 
 static void on_record(struct user_record *r, enum status status)
 {
-    advance(r->arg, status);
+    struct takeover_user *u = r->arg;
+    if (status == OK && !u->lacks && u->takeover->shadows != NULL && u->user->fails_over) {
+        shadows_raise(u->takeover->shadows, u->user->name, u->complete_ms);
+    }
+    advance(u, status);
 }
 
 /* ---- new numbers ---- */
@@ -408,6 +416,17 @@ static void say_problem(struct takeover *t)
             .cause = t->cause, .names = {t->named->name}, .numbers = {t->homes->moving_n}});
 }
 
+/* The shadows must outlive the move, because the safe time of the old home may jump with it. */
+static bool has_noted_loss(struct takeover_user *u)
+{
+    const struct takeover *t = u->takeover;
+    const struct store_times *times = &t->homes->times[TIMES_PARTNER];
+    u->complete_ms = times->complete_ms;
+    u->lacks = false;
+    return t->shadows == NULL || !u->user->fails_over ||
+           shadows_lose(t->shadows, u->user->name, times->safe_ms, u->generation);
+}
+
 void takeover_tick(struct takeover *t)
 {
     if (t->users == NULL && t->homes->moving_n > 0 && !t->stopping) {
@@ -428,7 +447,7 @@ void takeover_tick(struct takeover *t)
         bool synced = homes_synced(t->homes, u->user);
         if (!list_linked(&u->user->move) || (!synced && t->homes->file.failed != OK)) {
             advance(u, t->homes->file.failed);
-        } else if (gate_clear(t->gate, u->user->name) && synced &&
+        } else if (gate_clear(t->gate, u->user->name) && has_noted_loss(u) && synced &&
                    routes_in_force(t->routes, u->user)) {
             advance(u, OK);
         }

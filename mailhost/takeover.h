@@ -16,6 +16,7 @@
 #include "mailhost/copy/homes.h"
 #include "mailhost/dovecot/listing.h"
 #include "mailhost/routes.h"
+#include "mailhost/shadow/shadows.h"
 #include "mailhost/takeover_plan.h"
 
 #define TAKEOVER_MS               2000u
@@ -47,7 +48,9 @@ struct takeover_user {
     struct home_user *user; /* borrowed; NULL: this slot is free */
     uint64_t generation;    /* of the new home */
     struct takeover_facts facts;
-    enum status status; /* of the step */
+    enum status status;   /* of the step */
+    uint64_t complete_ms; /* of the old home, before the record was read */
+    bool lacks;           /* this store lacks some of its mail */
     struct takeover_box *boxes;
     struct takeover_lane *lane; /* NULL: it has none */
     struct list wait;           /* takeover->waiting */
@@ -66,6 +69,7 @@ struct takeover {
     const struct routes *routes;
     struct roster *roster;
     struct problems *problems;
+    struct shadows *shadows; /* NULL: there are none */
     void (*taken)(struct takeover *t, const char *user);
     void *arg;
     const struct home_user *named; /* by PROBLEM_TAKEOVER; NULL: there is no such problem */

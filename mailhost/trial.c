@@ -1,19 +1,15 @@
 #include "mailhost/trial.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "mailhost/base/postconf.h"
+#include "mailhost/base/talk.h"
 #include "mailhost/delivery_path.h"
 #include "mailhost/helper/map.h"
-#include "mailhost/talk.h"
 
 static bool fail(struct trial *t, enum problem_kind kind, enum problem_cause cause,
                  const char *first, const char *second)
@@ -31,35 +27,15 @@ static bool fail(struct trial *t, enum problem_kind kind, enum problem_cause cau
 static bool ask_postconf(struct trial *t, const char *directory, bool services,
                          struct delivery_path *p)
 {
-    const char *argv[5 + DELIVERY_SETTINGS] = {t->config->postconf, services ? "-M" : "-x", "-c",
-                                               directory};
-    size_t n = directory != NULL ? 4 : 2;
-    memcpy(argv + n, delivery_settings, services ? 0 : sizeof(delivery_settings));
-    argv[n + (services ? 0 : DELIVERY_SETTINGS)] = NULL;
-    posix_spawn_file_actions_t actions;
-    int ends[2], status = -1;
-    pid_t pid;
-    if (pipe2(ends, O_CLOEXEC) != 0) {
-        return false;
+    const char *words[2 + DELIVERY_SETTINGS] = {services ? "-M" : "-x"};
+    struct buffer b = {0};
+    memcpy(words + 1, delivery_settings, services ? 0 : sizeof(delivery_settings));
+    bool answered = postconf_run(t->config->postconf, directory, words, &t->canceled, &b);
+    for (char *rest = answered ? (char *)b.data : NULL; rest != NULL && *rest != '\0';) {
+        delivery_path_take(p, strsep(&rest, "\n"));
     }
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-    bool started = posix_spawn(&pid, argv[0], &actions, NULL, (char **)argv, environ) == 0;
-    posix_spawn_file_actions_destroy(&actions);
-    close(ends[1]);
-    struct talk k = {.canceled = &t->canceled, .fd = ends[0]};
-    uint64_t until_ms = talk_deadline_ms();
-    while (talk_read_line(&k, until_ms)) {
-        delivery_path_take(p, k.line);
-    }
-    talk_close(&k);
-    if (started && (t->canceled || clock_monotonic_ms(&clock_system) >= until_ms)) {
-        kill(pid, SIGKILL);
-    }
-    while (started && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
-    return status == 0;
+    buffer_deinit(&b);
+    return answered;
 }
 
 bool trial_postfix(struct trial *t)

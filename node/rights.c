@@ -268,6 +268,7 @@ static unsigned admin_parties(const Mq__Admin *m)
         case MQ__ADMIN__BODY_CONFIG:
         case MQ__ADMIN__BODY_OPERATIONS:
         case MQ__ADMIN__BODY_DOCTOR:
+        case MQ__ADMIN__BODY_TRACE:
             return READERS;
         case MQ__ADMIN__BODY_SWITCHOVER:
             return m->switchover->apply ? OPERATORS : READERS;
@@ -282,6 +283,7 @@ static unsigned admin_parties(const Mq__Admin *m)
         case MQ__ADMIN__BODY_REVOKE:
             return ADMINS;
         case MQ__ADMIN__BODY_HOST_LEASE:
+        case MQ__ADMIN__BODY_ALONE:
             return HOST;
         case MQ__ADMIN__BODY__NOT_SET:
         case _MQ__ADMIN__BODY__CASE_IS_INT_SIZE:
@@ -294,6 +296,9 @@ enum status rights_admin(const struct asker *a, const Mq__Admin *m, struct error
 {
     if ((admin_parties(m) & party_of(a)) == 0) {
         return denied(a, e);
+    }
+    if (m->body_case == MQ__ADMIN__BODY_ALONE) {
+        return own_store(a, m->alone->store, e);
     }
     if (m->body_case != MQ__ADMIN__BODY_HOST_LEASE) {
         return OK;

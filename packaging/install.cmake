@@ -20,6 +20,11 @@ foreach(unit mailquorumd.service mailquorumd-backup.service mailquorumd-backup.t
 endforeach()
 configure_file(packaging/systemd/dovecot-mailguard.conf.in ${PROJECT_BINARY_DIR}/packaging/mailguard.conf @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/packaging/mailguard.conf DESTINATION lib/systemd/system/dovecot.service.d)
+# Debian 12 runs Postfix as postfix@-.service, and Debian 13 as postfix.service.
+configure_file(packaging/systemd/postfix-mailquorum.conf.in ${PROJECT_BINARY_DIR}/packaging/shadows.conf @ONLY)
+foreach(unit postfix@- postfix)
+    install(FILES ${PROJECT_BINARY_DIR}/packaging/shadows.conf DESTINATION lib/systemd/system/${unit}.service.d)
+endforeach()
 install(FILES packaging/sysusers.d/mailquorum.conf packaging/sysusers.d/mailfeed.conf
               packaging/sysusers.d/mailquorum-console.conf DESTINATION lib/sysusers.d)
 install(DIRECTORY packaging/prometheus/ DESTINATION ${CMAKE_INSTALL_DATADIR}/mailquorum)

@@ -129,9 +129,35 @@ enum mail_end {
     MAIL_ENDS
 };
 
+/* [postfix] shadow of a mail host. */
+enum shadow_mode {
+    SHADOWS_OFF,
+    SHADOWS_PREFER, /* Postfix accepts mail also without a shadow */
+    SHADOWS_REQUIRE /* it does that only while the record has the host as alone */
+};
+
+/* A step on the way of a message (`clusterctl trace`). `other` is the field of mq.TraceRow. */
+enum trace_step {
+    TRACE_ACCEPTED, /* its own host has the shadow. other: the Message-ID */
+    TRACE_SHADOWED, /* the partner has it. other: the same */
+    TRACE_HELD,
+    TRACE_DEFERRED,
+    TRACE_DELIVERED,
+    TRACE_SENT,    /* to a foreign host */
+    TRACE_HANDED,  /* bounced, or passed on. other: the new queue ID, if it is known */
+    TRACE_COPIED,  /* both stores have all mail of that time */
+    TRACE_REMOVED, /* from the queue */
+    TRACE_VANISHED,
+    TRACE_TAKEN,    /* over by the partner */
+    TRACE_FOUND,    /* in the mailbox, so it needs no replay */
+    TRACE_REPLAYED, /* other: the new queue ID */
+    TRACE_STEPS
+};
+
 /* Does a mail host serve its users? */
 enum mail_service { SERVICE_UNKNOWN, SERVICE_UP, SERVICE_DOWN };
 
+#define MESSAGE_ID_MAX 250u   /* a trace has so many bytes of a Message-ID */
 #define FEED_SILENT_MS 15000u /* a feed reports every 3 s; after so long it is silent */
 
 #endif

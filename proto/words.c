@@ -57,6 +57,15 @@ static const char *const problem_ids[] = {
     [PROBLEM_CLOSED] = "MQ-HOME-CLOSED",
     [PROBLEM_PROBE_USER] = "MQ-PROBE-USER",
     [PROBLEM_SERVING_PORT] = "MQ-ROUTE-SERVING",
+    [PROBLEM_SHADOW_SETUP] = "MQ-SHADOW-SETUP",
+    [PROBLEM_SHADOW_FILE] = "MQ-SHADOW-FILE",
+    [PROBLEM_SHADOW_SPOOL] = "MQ-SHADOW-SPOOL",
+    [PROBLEM_ALONE] = "MQ-SHADOW-ALONE",
+    [PROBLEM_DEFERS] = "MQ-SHADOW-DEFERS",
+    [PROBLEM_UNPROTECTED] = "MQ-SHADOW-UNPROTECTED",
+    [PROBLEM_VANISHED] = "MQ-SHADOW-VANISHED",
+    [PROBLEM_REPLAY] = "MQ-SHADOW-REPLAY",
+    [PROBLEM_EMERGENCY] = "MQ-EMERGENCY",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -454,6 +463,62 @@ static const struct problem_row {
     {PROBLEM_SERVING_PORT, CAUSE_NONE,
      "load balancers take this host for dead, because the feed cannot listen at %n",
      "the log of mailfeed has the reason. Free this port, or change [routing] serving"},
+    {PROBLEM_SHADOW_SETUP, CAUSE_NONE,
+     "Postfix may accept mail without a shadow, because its setting %n does not fit", CONFIGURE},
+    {PROBLEM_SHADOW_SETUP, CAUSE_INSTANCES,
+     "postconf fails, so it is not known whether Postfix asks for shadows", LOOK_AT_POSTCONF},
+    {PROBLEM_SHADOW_SETUP, CAUSE_SILENT,
+     "no shadows are made, because the helper cannot use the queue directory of Postfix: %s",
+     "run postconf queue_directory on that host, and look at that disk. The feed tries again"},
+    {PROBLEM_SHADOW_SETUP, CAUSE_SEVERAL,
+     "this host has %u instances of Postfix, and only the first one makes shadows",
+     "name the one that accepts your mail first in [postfix] config_directories. The mail of the "
+     "others stays unprotected"},
+    {PROBLEM_SHADOW_FILE, CAUSE_NONE, "the message %n has got no shadow: %s",
+     "look at the log of mailfeed on that host. In the mode require, the sender has got a 451"},
+    {PROBLEM_SHADOW_FILE, CAUSE_STRANGE,
+     "the message %n has got no shadow, because its queue file has an unknown format: %n",
+     "install a release of Mailquorum that knows this Postfix. In the mode require such mail gets "
+     "a 451, so set [postfix] shadow = prefer until then, restart mailfeed, and run mailfeed "
+     "configure"},
+    {PROBLEM_SHADOW_SPOOL, CAUSE_NONE, "the spool in %n takes no shadows: %s",
+     "make room on this disk, or raise [postfix] spool_max. A tenth of the disk must stay free"},
+    {PROBLEM_SHADOW_SPOOL, CAUSE_FULL,
+     "the spool in %n has given up the shadows of delivered mail that is not copied yet",
+     "clusterctl copy status shows what waits for its copy. If the spool is too small, raise "
+     "[postfix] spool_max"},
+    {PROBLEM_ALONE, CAUSE_NONE,
+     "this host accepts mail without a second shadow, because store %n takes none: %s",
+     "check that mailfeed runs there with [postfix] shadow. The shadows then follow by themselves"},
+    {PROBLEM_DEFERS, CAUSE_NONE,
+     "Postfix answers all new mail with 451. It gets no second shadow, and no quorum lets this "
+     "host go on alone",
+     "bring back the link or the nodes. If the other site is off for good: set [postfix] shadow = "
+     "prefer on that host, restart mailfeed, and run mailfeed configure"},
+    {PROBLEM_DEFERS, CAUSE_UNSET,
+     "Postfix answers all new mail with 451. It still asks our milter, and [postfix] shadow is off",
+     "run mailfeed configure --undo-postfix on that host"},
+    {PROBLEM_UNPROTECTED, CAUSE_NONE,
+     "%u accepted {message has|messages have} no shadow at the other site{:|; the oldest is} %n",
+     "clusterctl trace %n shows its way. Delivered mail is safe when it has its copy"},
+    {PROBLEM_VANISHED, CAUSE_NONE,
+     "%u {message has|messages have} left the queue without a line in the log{:|; one is} %n",
+     "after postsuper -d ALL there is nothing to do. If the queue was lost, replay the shadows "
+     "within two days: clusterctl queue takeover HOST --plan"},
+    {PROBLEM_VANISHED, CAUSE_PARTNER,
+     "this host has %u {shadow|shadows} of waiting mail that its partner no longer knows{:|; one "
+     "is} %n",
+     "the partner has lost its disk. Replay this mail, and name the partner's host: clusterctl "
+     "queue takeover HOST --plan"},
+    {PROBLEM_REPLAY, CAUSE_NONE, "%u {message waits|messages wait} for the replay",
+     "wait. Mail of a user who has no home yet follows when the user has one"},
+    {PROBLEM_REPLAY, CAUSE_REFUSED,
+     "%u {message waits|messages wait} for the replay. That of %n has failed: %n",
+     "check that Postfix runs on that host, and " CONFIGURE ". The feed tries again"},
+    {PROBLEM_EMERGENCY, CAUSE_NONE,
+     "until %t this host takes mail only from users who have logged in, and from the listed "
+     "partners",
+     "to end that earlier: clusterctl emergency off"},
 };
 
 /* The row without a cause stands for causes that this version does not know. */
@@ -560,8 +625,8 @@ enum severity problem_severity(uint32_t kind, uint32_t mode)
                    kind == PROBLEM_FORCED || kind == PROBLEM_PROBE || kind == PROBLEM_CLOSED ||
                    (of_routing && mode >= MODE_MANUAL)
                ? SEVERITY_RED
-           : kind == PROBLEM_PROBE_SMTP ? SEVERITY_ORANGE
-                                        : SEVERITY_YELLOW;
+           : kind == PROBLEM_PROBE_SMTP || kind == PROBLEM_DEFERS ? SEVERITY_ORANGE
+                                                                  : SEVERITY_YELLOW;
 }
 
 /* ---- states of nodes ---- */
@@ -668,6 +733,20 @@ const char *words_pair_stage(uint32_t stage)
     static const char *const words[PAIR_STAGES] = {"unarmed", "arming", "armed",
                                                    "refused", "taken",  "moved"};
     return stage < PAIR_STAGES ? words[stage] : "unknown";
+}
+
+const char *words_shadow_mode(uint32_t mode)
+{
+    static const char *const words[] = {"off", "prefer", "require"};
+    return mode <= SHADOWS_REQUIRE ? words[mode] : "unknown";
+}
+
+const char *words_trace_step(uint32_t step)
+{
+    static const char *const words[TRACE_STEPS] = {
+        "accepted", "shadowed", "held",     "deferred",   "delivered", "sent",    "passed on",
+        "copied",   "removed",  "vanished", "taken over", "found",     "replayed"};
+    return step < TRACE_STEPS ? words[step] : "unknown";
 }
 
 const char *words_durability(bool cross_site)

@@ -70,6 +70,15 @@ enum problem_kind {
     PROBLEM_PROBE_USER,
     PROBLEM_SERVING_PORT,
     PROBLEM_CLOSED,
+    PROBLEM_SHADOW_SETUP,
+    PROBLEM_SHADOW_FILE, /* a queue file cannot become a shadow */
+    PROBLEM_SHADOW_SPOOL,
+    PROBLEM_ALONE,
+    PROBLEM_DEFERS, /* all new mail */
+    PROBLEM_UNPROTECTED,
+    PROBLEM_VANISHED,
+    PROBLEM_REPLAY,
+    PROBLEM_EMERGENCY,
     PROBLEM_KINDS
 };
 
@@ -122,8 +131,8 @@ struct words {
 void words_of_problem(const Mq__FeedProblem *t, struct words *out);
 /* Red: users have lost mail at their home, a failover has left them closed, a copy is full, a host
  * is fenced or runs without its lease, Dovecot fails a probe, or routing fails while the hosts
- * route. Orange: Postfix does not greet. Any other kind is yellow, also an unknown one. mode: enum
- * failover_mode. */
+ * route. Orange: Postfix does not greet, or defers all mail. Any other kind is yellow, also an
+ * unknown one. mode: enum failover_mode. */
 enum severity problem_severity(uint32_t kind, uint32_t mode);
 
 /* States are numbers of proto/states.h, known or not; details may be empty. */
@@ -143,6 +152,8 @@ const char *words_repair(uint32_t repair);
 const char *words_mode(uint32_t mode);
 const char *words_service(uint32_t service);
 const char *words_pair_stage(uint32_t stage);
+const char *words_shadow_mode(uint32_t mode);
+const char *words_trace_step(uint32_t step);
 const char *words_durability(bool cross_site);
 
 #endif

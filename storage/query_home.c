@@ -72,14 +72,34 @@ static bool add_home(struct query *q, struct bytes user, const struct owner_row 
     return query_room(q, q->result.n_homes, l->limit);
 }
 
+/* The feed derives the safe times from these (mailhost/copy/homes.h). */
+static void add_sums_of_pair(struct query *q, uint32_t own, const Mq__QueryHomes *c)
+{
+    struct store_row row;
+    uint32_t partner = find_store(q, c->partner, true);
+    uint32_t pair[] = {own, partner != 0 && query_copies_to(q, partner, c->store) ? partner : 0};
+    q->result.stores = query_alloc(q, 2 * sizeof(*q->result.stores));
+    for (unsigned i = 0; i < 2 && q->failed == OK; i++) {
+        Mq__StoreSums *sums =
+            pair[i] != 0 && query_store_state(q, pair[i], &row) ? query_make_sums(q, &row) : NULL;
+        if (sums != NULL) {
+            q->result.stores[q->result.n_stores++] = sums;
+        }
+    }
+}
+
 enum status query_homes(struct query *q, const Mq__QueryHomes *c)
 {
     struct listing l = {.asked = c, .limit = query_limit(c->limit)};
     struct store_row shard;
-    if (strlen(c->store) > STORE_BYTES_MAX || c->after.len > USER_BYTES_MAX) {
+    if (strlen(c->store) > STORE_BYTES_MAX || strlen(c->partner) > STORE_BYTES_MAX ||
+        c->after.len > USER_BYTES_MAX) {
         return STATUS_INVALID;
     }
     l.store = c->store[0] != '\0' ? find_store(q, c->store, c->copies) : 0;
+    if (c->partner[0] != '\0') {
+        add_sums_of_pair(q, l.store, c);
+    }
     q->result.homes = query_alloc(q, l.limit * sizeof(*q->result.homes));
     bool changed = query_store_state(q, 0, &shard) && shard.homes_ms >= c->changed_ms;
     if (changed && (l.store != 0 || c->store[0] == '\0')) {

@@ -44,7 +44,7 @@ static struct waiting_since oldest_waiting(struct query *q, uint32_t store)
     return since;
 }
 
-static Mq__StoreSums *make_sums(struct query *q, const struct store_row *row)
+Mq__StoreSums *query_make_sums(struct query *q, const struct store_row *row)
 {
     Mq__StoreSums *s = query_alloc(q, sizeof(*s));
     if (s == NULL) {
@@ -159,7 +159,7 @@ enum status query_stores(struct query *q, const Mq__QueryStores *c)
     struct store_row row;
     uint32_t limit = query_limit(c->limit);
     if (query_store_state(q, 0, &row)) {
-        q->result.shard_sums = make_sums(q, &row);
+        q->result.shard_sums = query_make_sums(q, &row);
     }
     if (c->after == 0) {
         find_full_table(q);
@@ -180,7 +180,7 @@ enum status query_stores(struct query *q, const Mq__QueryStores *c)
          s = env_cursor_next(rows, &key, &value)) {
         query_fail(q, store_row_decode(get_be32(key.data + 1), value, &row));
         bool wanted = row.stage != STORE_NAMED || c->names;
-        Mq__StoreSums *sums = q->failed == OK && wanted ? make_sums(q, &row) : NULL;
+        Mq__StoreSums *sums = q->failed == OK && wanted ? query_make_sums(q, &row) : NULL;
         if (sums != NULL) {
             q->result.stores[q->result.n_stores++] = sums;
         }

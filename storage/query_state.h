@@ -60,6 +60,8 @@ void query_each_mailbox(struct query *q, uint32_t owner, ProtobufCBinaryData aft
 char *query_store_name(struct query *q, uint32_t number);
 /* The state of a store with its sums (number 0: the sums of the shard). False: the store is
  * unknown, or the query has failed. */
+/* NULL after a failure. */
+Mq__StoreSums *query_make_sums(struct query *q, const struct store_row *row);
 bool query_store_state(struct query *q, uint32_t number, struct store_row *out_row);
 
 /* NULL: neither a home nor a next one. */

@@ -23,7 +23,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 # "a|b": any of them will do, the first is installed.
 BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-compiler libuv1-dev
        liblz4-1 liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev
-       libevent-dev libspf2-dev)
+       libevent-dev libspf2-dev libzstd-dev)
 TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs systemd groff-base zsh
       mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8)
 PACKAGE=(build-essential debhelper po-debconf)
@@ -31,7 +31,7 @@ DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd dovecot-pop3d postfix haproxy pyt
       openssl procps)
 SERVERS=(dovecot-sieve dovecot-managesieved dovecot-submissiond dovecot-sqlite dovecot-ldap
          slapd isync prometheus chromium chromium-driver python3-selenium fonts-inter
-         dnsmasq-base faketime) # of the system tests
+         dnsmasq-base faketime rspamd) # of the system tests
 
 POLICY=/usr/sbin/policy-rc.d
 SAVED=/usr/sbin/policy-rc.d.before-mailquorum

@@ -53,6 +53,7 @@ const struct option_row option_rows[] = {
     ROW("durability", 0, false, OPTION_TEXT, durability, "MODE",
         "cross-site: a write waits for two sites. majority: it does not"),
     ROW("for", 0, false, OPTION_DURATION, for_ms, "TIME", "it ends by itself after this time"),
+    ROW("allow", 0, false, OPTION_TEXT, allow, "FILE", "the partners who may still send mail"),
     ROW("no-wait", 0, false, OPTION_YES, no_wait, NULL,
         "begin the change, and do not wait for its end"),
     ROW("store", 0, false, OPTION_TEXT, store, "STORE",

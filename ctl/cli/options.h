@@ -40,7 +40,7 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     const char *old_host, *address, *log_key, *durability, *keep;
     uint64_t for_ms;
     bool no_wait, moved, accept, event;
-    const char *folder, *good;
+    const char *folder, *good, *allow;
     struct option_list sans;
     const char *since; /* a change number, or a moment */
     bool follow, nagios, watch, exit_when_healthy;

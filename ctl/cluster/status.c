@@ -10,6 +10,7 @@
 #include "ctl/client/round.h"
 #include "ctl/model/metrics.h"
 #include "ctl/model/rpo.h"
+#include "proto/queue_cover.h"
 #include "proto/record_age.h"
 #include "proto/words.h"
 
@@ -291,9 +292,34 @@ static void survival_show(const struct cluster_view *v, struct screen *s)
     const Mq__Verdict *verdict = v->said->verdict;
     screen_set(s, "survives", v->quorum ? survival_json(verdict) : json_null());
     if (v->quorum) {
-        screen_line(s, "The record of mail %s. Mail that waits in a queue is on one host only",
-                    verdict->survives);
+        screen_line(s, "The record of mail %s", verdict->survives);
     }
+}
+
+static void shadows_show(const struct cluster_view *v, struct screen *s)
+{
+    struct queue_cover cover = queue_cover_of(v->said, NULL);
+    json_t *facts = rpo_cover_json(&cover);
+    const char *text = json_string_value(json_object_get(facts, "text"));
+    char size[SPAN_TEXT_SIZE];
+    uint64_t files = 0, bytes = 0, raw_bytes = 0;
+    for (size_t i = 0; i < v->said->n_feeds; i++) {
+        const Mq__HostShadows *h = v->said->feeds[i]->status->shadows;
+        if (h != NULL && !v->said->feeds[i]->silent) {
+            files += h->own + h->of_partner;
+            bytes += h->bytes;
+            raw_bytes += h->raw_bytes;
+        }
+    }
+    double saved = raw_bytes > bytes ? 1 - (double)bytes / (double)raw_bytes : 0;
+    json_object_set_new(facts, "compression_saves", files > 0 ? json_real(saved) : json_null());
+    if (files > 0) {
+        screen_line(s, "%s. The spools have %s in %s, and compression saves %.0f%%", text,
+                    COUNT(files, "shadow", "shadows"), size_format(bytes, size), saved * 100);
+    } else if (v->quorum && text != NULL) {
+        screen_line(s, "%s", text);
+    }
+    screen_set(s, "accepted_mail", facts);
 }
 
 /* Only the feeds that copy mail read it back. */
@@ -430,6 +456,7 @@ static void show_long(const struct cluster_view *v, struct screen *s)
         screen_summary(s, "%s. %s", v->said->verdict->summary, source);
     }
     survival_show(v, s);
+    shadows_show(v, s);
     read_back_show(v, s);
     next_show(s);
     if (s->severity > SEVERITY_BLUE) {
@@ -449,8 +476,10 @@ static void show_long(const struct cluster_view *v, struct screen *s)
 }
 
 /* Names the findings that are not blue and that the summary does not report, each name once. */
-static void others_add(const Mq__Verdict *verdict, struct sentence *text)
+static void others_add(const Mq__StatusView *v, struct sentence *text)
 {
+    const Mq__Verdict *verdict = v->verdict;
+    struct queue_cover cover = queue_cover_of(v, NULL);
     size_t named = 0, more = verdict->left_out;
     for (size_t i = 1; i < verdict->n_findings; i++) {
         const Mq__Finding *f = verdict->findings[i];
@@ -465,9 +494,32 @@ static void others_add(const Mq__Verdict *verdict, struct sentence *text)
         }
     }
     if (named == 0) {
-        sentence_add(text, "Queued mail is on one host only");
+        queue_cover_text(&cover, text);
     } else if (more > 0) {
         sentence_add(text, " and %zu more", more);
+    }
+}
+
+/* The record knows nothing of the last moments of a silent host. Its shadows may. */
+static void silent_hosts_show(const Mq__StatusView *v, struct screen *s)
+{
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        const Mq__FeedStatus *f = v->feeds[i]->status;
+        if (!v->feeds[i]->silent || f->shadows == NULL) {
+            continue;
+        }
+        char since[TIME_TEXT_SIZE];
+        struct queue_cover cover = queue_cover_of(v, f->site);
+        if (f->stopping && f->shadows->mode == SHADOWS_REQUIRE) {
+            screen_line(s, "Postfix on %s answers all mail with 451 until its feed runs", f->host);
+        } else if (cover.state == COVER_PROMISED) {
+            screen_line(s,
+                        "Shadows have all mail that %s has accepted, but no IMAP APPEND or flags",
+                        f->site);
+        } else if (cover.protected_ms != 0) {
+            screen_line(s, "Shadows have the mail that %s has accepted until %s", f->site,
+                        time_format(cover.protected_ms, since));
+        }
     }
 }
 
@@ -479,6 +531,7 @@ static void show_short(const struct cluster_view *v, struct screen *s)
     s->messages_elsewhere = true;
     buffer_deinit(&s->notes); /* the last line counts the findings that are left out */
     rpo_show_hosts(v, s);
+    silent_hosts_show(v->said, s);
     next_show(s);
     if (verdict->reminder > 0 && verdict->reminder <= verdict->n_findings) {
         const Mq__Finding *f = verdict->findings[verdict->reminder - 1];
@@ -496,7 +549,7 @@ static void show_short(const struct cluster_view *v, struct screen *s)
     if (v->quorum) {
         sentence_add(&last, "Failover: %s. ", mode_of(v->said));
     }
-    others_add(verdict, &last);
+    others_add(v->said, &last);
     screen_note(s, "%s. More: clusterctl status -v", line);
     if (screen_height(s) > LINES_MAX) { /* advice is never cut */
         s->rows_n = 0;

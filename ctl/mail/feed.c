@@ -8,6 +8,7 @@
 #include "base/suggestion.h"
 #include "ctl/cluster/status.h"
 #include "proto/mail_sums.h"
+#include "proto/record_age.h"
 #include "proto/words.h"
 
 static json_t *problem_json(const Mq__FeedProblem *t)
@@ -19,6 +20,18 @@ static json_t *problem_json(const Mq__FeedProblem *t)
                      json_text(words.text), "hint", json_text_or_null(words.hint));
 }
 
+static json_t *shadows_json(const Mq__HostShadows *h)
+{
+    return h == NULL
+               ? json_null()
+               : json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "mode",
+                           words_shadow_mode(h->mode), "captures", h->captures, "paired", h->paired,
+                           "unprotected", json_count(h->unprotected), "protected_up_to",
+                           json_time(h->protected_ms), "own", json_count(h->own), "of_partner",
+                           json_count(h->of_partner), "bytes", json_count(h->bytes), "raw_bytes",
+                           json_count(h->raw_bytes), "replays_left", json_count(h->replays_left));
+}
+
 static json_t *feed_json(const Mq__FeedView *feed)
 {
     const Mq__FeedStatus *f = feed->status;
@@ -28,7 +41,7 @@ static json_t *feed_json(const Mq__FeedView *feed)
     }
     return json_pack(
         "{s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, "
-        "s:b, s:o, s:o, s:b}",
+        "s:b, s:o, s:o, s:b, s:o}",
         "host", json_text(f->host), "site", json_text(f->site), "store",
         json_text_or_null(f->store), "version", json_text(f->version), "node",
         json_text(feed->node), "age_seconds", json_seconds(true, feed->age_ms), "silent",
@@ -39,7 +52,7 @@ static json_t *feed_json(const Mq__FeedView *feed)
         json_seconds(true, f->sweep_interval_ms), "pending_since", json_time(f->pending_since_ms),
         "problems", problems, "more_problems", f->more_problems, "copy_to",
         json_text_or_null(f->copy_to), "mode", json_text(words_mode(f->mode)), "can_route",
-        f->can_route);
+        f->can_route, "shadows", shadows_json(f->shadows));
 }
 
 static const char *ago(uint64_t at_ms, uint64_t now_ms, char span[SPAN_TEXT_SIZE])
@@ -141,6 +154,20 @@ static void show_store(const Mq__FeedStatus *f, uint64_t now_ms, struct screen *
     }
 }
 
+static void show_shadows(const Mq__HostShadows *h, struct screen *s)
+{
+    char size[SPAN_TEXT_SIZE];
+    screen_line(s,
+                "  shadow %s: it has %" PRIu64 " of its own and %" PRIu64 " of its partner, in %s",
+                words_shadow_mode(h->mode), h->own, h->of_partner, size_format(h->bytes, size));
+    screen_line(s, "  accepted messages that only this host has: %s",
+                COUNT_IF_KNOWN(h->unprotected, h->protected_ms == 0));
+    if (h->replays_left > 0) {
+        screen_line(s, "  %" PRIu64 " of %s left to replay", h->replays_left,
+                    COUNT(h->replays_total, "message is", "messages are"));
+    }
+}
+
 static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *s)
 {
     const Mq__FeedStatus *f = feed->status;
@@ -159,6 +186,9 @@ static void show_feed(const Mq__FeedView *feed, uint64_t now_ms, struct screen *
     if (f->queue != NULL && !feed->silent) {
         screen_line(s, "  %s in the queues of Postfix",
                     COUNT(f->queue->messages, "message", "messages"));
+    }
+    if (f->shadows != NULL && !feed->silent) {
+        show_shadows(f->shadows, s);
     }
     for (size_t i = 0; i < f->n_problems; i++) {
         const Mq__FeedProblem *t = f->problems[i];

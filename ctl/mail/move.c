@@ -13,6 +13,7 @@
 #include "ctl/client/burst.h"
 #include "ctl/client/journal.h"
 #include "ctl/client/plan.h"
+#include "ctl/cluster/queue_takeover.h"
 #include "ctl/mail/home.h"
 #include "ctl/mail/store.h"
 #include "proto/home_move.h"
@@ -587,6 +588,11 @@ static enum status apply(struct plan *p, void *arg)
     uint64_t began_ms = caller_now_ms();
     if (submit(m) != OK) {
         return m->c->error.status;
+    }
+    for (unsigned i = 0; m->kind == FAILOVER && m->named.size == 0 && i < m->legs_n; i++) {
+        if (m->ages.feeds->status != NULL && strcmp(m->legs[i].from, m->legs[i].to) != 0) {
+            queue_takeover_with_users(m->c, m->ages.feeds->status, m->legs[i].from, p->s);
+        }
     }
     if (m->stay == m->users) {
         return OK;

@@ -360,6 +360,11 @@ static void summarize(struct report *r, unsigned gaps, uint64_t held)
             COUNT(r->users, "user", "users"), COUNT(r->queued, "queued message", "queued messages"),
             age);
     }
+    if (r->messages > 0 && r->cover.state != COVER_OFF) {
+        size_t n = strlen(r->s->summary);
+        snprintf(r->s->summary + n, sizeof(r->s->summary) - n,
+                 ". But shadows bring back the messages that came by Postfix");
+    }
     if (r->unplaced_messages > 0) {
         size_t n = strlen(r->s->summary);
         snprintf(r->s->summary + n, sizeof(r->s->summary) - n,

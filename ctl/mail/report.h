@@ -6,6 +6,7 @@
 
 #include "ctl/client/ctl.h"
 #include "ctl/model/report_proof.h"
+#include "proto/queue_cover.h"
 
 struct report {
     struct ctl *c;
@@ -22,6 +23,8 @@ struct report {
     uint64_t queues, queued, queued_bytes, unplaced, unplaced_messages;
     json_t *json_queue, *json_unplaced, *json_queue_windows; /* owned */
     Mq__AdminResult *feeds;                                  /* what feeds say of themselves */
+    struct queue_cover cover;
+    uint64_t shadowed; /* queued messages that are not counted, because another site has them */
     struct proof_facts facts;
 };
 

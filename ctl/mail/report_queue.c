@@ -1,14 +1,35 @@
 /* The queues of a loss report. Mail that a Postfix has accepted and not delivered exists only on
- * its host. A queue belongs to a host. The host's site is recorded with the queue, so the site is
+ * its host, unless it has a shadow. The host's site is recorded with the queue, so the site is
  * still known after the host and its feed are gone. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "ctl/mail/queue_read.h"
 #include "ctl/mail/report.h"
+#include "ctl/model/rpo.h"
 
 #define QUEUES_SHOWN   4u
 #define UNPLACED_SHOWN 4u
+
+/* Shadows are at two sites, so they say nothing about the loss of two. */
+static enum status read_cover(struct report *r, const Mq__StatusView *local)
+{
+    if (local == NULL || r->sites[1][0] != '\0' ||
+        queue_cover_of(local, r->sites[0]).state == COVER_OFF) {
+        return OK;
+    }
+    Mq__AdminStatus status = MQ__ADMIN_STATUS__INIT;
+    Mq__Admin admin = ADMIN_OF(STATUS, status, &status);
+    Mq__AdminResult *result = NULL;
+    status.local = r->c->arguments.options.local;
+    enum status s = ctl_admin(r->c, 0, &admin, CALL_REPEAT, &result);
+    r->cover.state = COVER_UNKNOWN;
+    if (s == OK && result->status != NULL) {
+        r->cover = queue_cover_of(result->status, r->sites[0]);
+    }
+    mq__admin_result__free_unpacked(result, NULL);
+    return s;
+}
 
 enum status report_feeds(struct report *r)
 {
@@ -20,7 +41,7 @@ enum status report_feeds(struct report *r)
     if (v != NULL && v->as_of_ms > r->now_ms) {
         r->now_ms = v->as_of_ms; /* by a clock that is behind no window would be long */
     }
-    return s;
+    return s == OK ? read_cover(r, v) : s;
 }
 
 static const Mq__FeedStatus *feed_of(const struct report *r, const char *host, const char *store)
@@ -70,6 +91,13 @@ static void take_item(void *arg, const Mq__QueueRow *row)
     struct report *r = arg;
     const Mq__QueueItem *item = row->item;
     if (row->closed) {
+        return;
+    }
+    const Mq__FeedStatus *feed = feed_of(r, queue_host(row->user), NULL);
+    if (r->cover.state >= COVER_SO_FAR ||
+        (feed != NULL && feed->shadows != NULL && feed->shadows->captures &&
+         (item->arrival + 1) * 1000 <= r->cover.protected_ms)) {
+        r->shadowed++;
         return;
     }
     r->queued++;
@@ -167,8 +195,28 @@ enum status report_queues(struct report *r)
     return queues_read(r->c, r->shard->shard, take_queue, r);
 }
 
+static void show_cover(struct report *r)
+{
+    char since[TIME_TEXT_SIZE];
+    json_t *facts = rpo_cover_json(&r->cover);
+    json_object_set_new(facts, "queued_with_shadow", json_count(r->shadowed));
+    screen_set(r->s, "accepted_mail", facts);
+    if (r->cover.state == COVER_OFF) {
+        return;
+    }
+    screen_line(r->s, "%s. %s a shadow at the other site",
+                json_string_value(json_object_get(facts, "text")),
+                COUNT(r->shadowed, "queued message has", "queued messages have"));
+    if (r->cover.state != COVER_PROMISED && r->cover.protected_ms != 0) {
+        screen_line(r->s, "mail that Postfix has accepted since %s may be lost",
+                    time_format(r->cover.protected_ms, since));
+    }
+    screen_line(r->s, "shadows do not cover IMAP APPEND, flags, and mail in maildrop");
+}
+
 void report_queues_show(struct report *r)
 {
+    show_cover(r);
     if (r->queues == 0 && r->unplaced == 0) {
         screen_line(r->s, "no mail queue there has been reported, so queued mail is not counted");
     }

@@ -6,6 +6,7 @@
 
 #include "proto/mail_sums.h"
 #include "proto/pair.h"
+#include "proto/queue_cover.h"
 #include "proto/record_age.h"
 #include "proto/usage.h"
 #include "proto/words.h"
@@ -30,6 +31,11 @@
     X(queue_messages, ("host"), "Messages in the queues of Postfix")                              \
     X(queue_deferred_messages, ("host"), "Those of them that are deferred")                       \
     X(queue_oldest_seconds, ("host"), "Age of the oldest queued message that is not on hold")     \
+    X(accepted_mail_protected, (0), "Whether no accepted mail would be lost with a site")         \
+    X(unprotected_messages, ("host"), "Accepted messages that the loss of the host would take")   \
+    X(shadow_bytes, ("host"), "Size of the shadows on the host")                                  \
+    X(shadow_raw_bytes, ("host"), "The same before compression")                                  \
+    X(replay_messages, ("host"), "Messages that the host has still to replay")                    \
     X(probe_success, ("host", "probe"), "Whether the last probe has passed")                      \
     X(probe_duration_seconds, ("host", "probe"), "How long the last probe took, if it passed")    \
     X(failover_mode, ("mode"), "The setting failover.mode, or paused")                            \
@@ -139,6 +145,22 @@ static void add_probe(json_t *all, const char *host, const char *probe, bool hea
     put(all, M_probe_duration_seconds, if_known(heard && passed, took_us, 1e6), host, probe);
 }
 
+/* Without shadows, all queued mail is unprotected. */
+static void add_shadows(json_t *all, const Mq__FeedStatus *f, bool heard)
+{
+    const Mq__HostShadows *h = f->shadows;
+    if (h != NULL) {
+        put(all, M_unprotected_messages,
+            if_known(heard && (h->protected_ms != 0 || h->unprotected > 0), h->unprotected, 1),
+            f->host);
+        put(all, M_shadow_bytes, if_known(heard, h->bytes, 1), f->host);
+        put(all, M_shadow_raw_bytes, if_known(heard, h->raw_bytes, 1), f->host);
+        put(all, M_replay_messages, if_known(heard, h->replays_left, 1), f->host);
+    } else if (f->queue != NULL) {
+        put(all, M_unprotected_messages, if_known(heard, f->queue->messages, 1), f->host);
+    }
+}
+
 static void add_feed(json_t *all, const Mq__StatusView *v, const Mq__FeedView *feed)
 {
     const Mq__FeedStatus *f = feed->status;
@@ -157,6 +179,7 @@ static void add_feed(json_t *all, const Mq__StatusView *v, const Mq__FeedView *f
             if_known(heard, q->oldest_ms != 0 ? record_ms_since(v, q->oldest_ms) : 0, 1e3),
             f->host);
     }
+    add_shadows(all, f, heard);
     if (p != NULL && f->store[0] != '\0') {
         add_probe(all, f->host, "dovecot", heard, p->passed, p->took_us);
     }
@@ -238,6 +261,9 @@ static void add_usage(void *arg, enum usage_kind kind, const char *object, doubl
 static void add_verdict(json_t *all, const Mq__StatusView *v)
 {
     const Mq__Verdict *verdict = v->verdict;
+    enum cover_state cover = queue_cover_of(v, NULL).state;
+    put(all, M_accepted_mail_protected,
+        if_known(cover != COVER_UNKNOWN, cover == COVER_PROMISED, 1));
     put(all, M_quorum, v->quorum);
     put(all, M_severity, verdict->summary_severity);
     for (size_t i = 0; i <= verdict->n_findings; i++) {

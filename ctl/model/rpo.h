@@ -6,6 +6,7 @@
 
 #include "ctl/model/cluster_view.h"
 #include "ctl/output/screen.h"
+#include "proto/queue_cover.h"
 
 /* A note for each site whose mail is not all copied, and "mail" in the data. */
 void rpo_show_lag(const struct cluster_view *v, struct screen *s);
@@ -16,5 +17,7 @@ void rpo_show(const struct cluster_view *v, struct screen *s);
 void rpo_show_hosts(const struct cluster_view *v, struct screen *s);
 /* How far each store of a third site is behind. */
 void rpo_show_third(const struct cluster_view *v, struct screen *s);
+/* A new object with its state, its sentence and its numbers. */
+json_t *rpo_cover_json(const struct queue_cover *c);
 
 #endif

@@ -168,6 +168,7 @@ static void search(struct server *v, struct evhttp_request *r, const char *name,
                 {"home", "user", {"home", "show", "-q", "--"}},
                 {"mailboxes", "user", {"mailbox", "list", "--limit=200", "--"}},
                 {"queue", "host", {"queue", "list", "--limit=100", "--"}},
+                {"trace", "id", {"trace", "-q", "--no-color", "--"}},
                 {"incident", "number", {"incident", "show", "-q", "--"}}};
     struct evkeyvalq fields;
     const char *words[6] = {NULL};

@@ -449,7 +449,9 @@ static void smtp(const struct checkup *f, const Mq__FeedStatus *s, struct outcom
 
 static void queues(const struct checkup *f, const Mq__FeedStatus *s, struct outcome *o)
 {
-    if (s->queue != NULL) {
+    if (s->shadows != NULL && !s->shadows->captures) { /* its feed reads main.cf and master.cf */
+        outcome_note(o, CHECK_FAILED, s->host, "may accept mail without a shadow");
+    } else if (s->queue != NULL) {
         uint64_t ms = s->queue->oldest_ms != 0 ? age_ms(f, s->queue->oldest_ms) : 0;
         outcome_note(o, check_that(ms < 4 * DAY_MS), s->host, "has %s, the oldest of %s",
                      COUNT(s->queue->messages, "message", "messages"), SPAN(ms));

@@ -250,7 +250,8 @@ static const char *kind_of(const struct event_row *row)
     static const char *const kinds[][2] = {
         {"MQ-EVENT-CHANGED", "command"},   {"MQ-EVENT-SETTING", "command"},
         {"MQ-EVENT-FAILOVER", "decision"}, {"MQ-EVENT-LEADER", "decision"},
-        {"MQ-EVENT-STATUS", "status"},     {"MQ-EVENT-INCIDENT", "status"}};
+        {"MQ-EVENT-STATUS", "status"},     {"MQ-EVENT-INCIDENT", "status"},
+        {"MQ-EVENT-QUEUE", "decision"}};
     for (size_t i = 0; i < sizeof(kinds) / sizeof(*kinds); i++) {
         if (strcmp(row->id, kinds[i][0]) == 0) {
             return kinds[i][1];

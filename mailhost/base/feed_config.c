@@ -150,6 +150,13 @@ const struct setting feed_config_table[] = {
                     "0: none"),
     SETTING_CHOICE("postfix", "enabled", FEED, postfix_enabled, "auto", "auto|yes|no",
                    "follow the mail queue of this host's Postfix; auto: if it has one"),
+    SETTING_CHOICE(
+        "postfix", "shadow", FEED, shadow, "off", "off|prefer|require",
+        "keep each message at both sites before Postfix accepts it. prefer: mail goes on "
+        "if that fails. require: it gets a 451 then, unless the cluster has recorded this "
+        "host as alone. After a change, restart mailfeed and run mailfeed configure"),
+    SETTING_BYTES("postfix", "spool_max", FEED, spool_bytes_max, "10GB", 1u << 20, 1ull << 50,
+                  "most room for the shadows of both hosts, in state_directory"),
     SETTING_LIST(
         "postfix", "config_directories", FEED, config_directories, "",
         "configuration directory of each Postfix instance; default: those that postmulti -l lists"),
@@ -470,6 +477,9 @@ enum status feed_config_load(const char *file, struct feed_config *out_c, struct
     s = check_nodes(c, e);
     if (s == OK && !c->dovecot && !c->postfix) {
         s = error_set(e, STATUS_INVALID, "[dovecot] is off, and there is no Postfix to follow");
+    }
+    if (s == OK && c->shadow != SHADOWS_OFF && !(c->dovecot && c->postfix)) {
+        s = error_set(e, STATUS_INVALID, "[postfix] shadow needs Postfix and Dovecot on this host");
     }
     s = s == OK && c->dovecot ? check_dovecot(c, e) : s;
     s = s == OK && c->postfix ? check_postfix(c, e) : s;

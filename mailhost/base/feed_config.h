@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/identity.h"
 #include "base/settings.h"
+#include "proto/states.h"
 #include "proto/store_facts.h"
 #include "proto/tls.h"
 
@@ -60,7 +61,8 @@ struct feed_config {
     struct setting_list config_directories; /* of Postfix instances; none: postmulti says */
     char postqueue[FEED_PATH_MAX], postconf[FEED_PATH_MAX], postmulti[FEED_PATH_MAX];
     char queue_log[FEED_PATH_MAX], journalctl[FEED_PATH_MAX];
-    uint64_t queue_interval_ms, queue_deadline_ms;
+    uint64_t queue_interval_ms, queue_deadline_ms, spool_bytes_max;
+    int shadow;                        /* enum shadow_mode */
     char copy_to[SETTING_ITEM_MAX];    /* for copy_targets_parse(); empty: the cluster says it */
     struct copy_target copies[COPIES]; /* now; only these stores may copy their mail here */
     char copy_listen[128];             /* address:port */

@@ -402,6 +402,10 @@ static void begin_run(struct copier_lane *l)
         l->user = NULL;
         return;
     }
+    if (run.repair.kind != REPAIR_NONE && c->replayed != NULL &&
+        !c->replayed(c, run.user, &run.replayed)) {
+        run.repair = (struct repair_progress){0};
+    }
     if (run.probes) {
         struct random r;
         random_init_system(&r);

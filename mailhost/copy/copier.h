@@ -54,6 +54,8 @@ struct copier {
     void (*read)(struct copier *c, struct copy_user *u);
     /* Makes of the record's name of a mailbox that of this host's Dovecot, in place. */
     void (*name_here)(struct copier *c, char *name);
+    /* As run.replayed. false: the user's repair must wait for the replay. May be NULL. */
+    bool (*replayed)(struct copier *c, const char *user, const struct buffer **out);
     void *arg;
     bool orders_repairs; /* for stranded mail; the owner may change it at any time */
     struct schedule schedule;

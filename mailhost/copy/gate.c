@@ -50,6 +50,7 @@ struct gate_session {
     char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
     struct prune_bounds bounds;    /* of what the home wants deleted after the run */
     struct buffer unreadable;      /* for the filter */
+    struct buffer replayed;        /* queue IDs whose messages must not go home */
     bool lacks_folders;            /* says the home */
     /* TIDY is not done: the record still has held messages that this store gave up, or a surplus
      * waits for a run. */
@@ -90,6 +91,7 @@ static void on_dsync_closed(struct dsync *d)
     list_remove(&s->link);
     buffer_deinit(&s->passed);
     buffer_deinit(&s->unreadable);
+    buffer_deinit(&s->replayed);
     deletion_filter_deinit(&s->filter);
     free(s);
 }
@@ -186,7 +188,7 @@ static void on_opened(struct dsync *d)
     m.folder = s->way != MAIL_TO_COPY ? &folder : NULL;
     if (s->state == GATE_OPENS) {
         s->state = GATE_RUNS;
-        relay_begin(&s->relay, &m);
+        relay_begin(&s->relay, &m, (struct bytes){0});
     }
 }
 
@@ -212,6 +214,7 @@ static void on_dsync_drained(struct dsync *d)
 static void open_dovecot(struct gate_session *s, enum mail_way way);
 static void compare(struct gate_session *s, bool staged);
 static void ask_record(struct gate_session *s);
+static void lend_unless_replayed(struct gate_session *s, struct buffer *uids);
 
 static void send_kept(struct gate_session *s, const struct buffer *answer)
 {
@@ -248,6 +251,8 @@ static void on_dsync_ended(struct dsync *d)
         prune_moved(&s->prune);
     } else if (d->task == DSYNC_UNDELETE_LEND && s->connected && d->end == DSYNC_OK) {
         send_kept(s, &d->state);
+    } else if (d->task == DSYNC_RECEIVED && s->connected && d->end == DSYNC_OK) {
+        lend_unless_replayed(s, &d->state);
     } else if (s->state == GATE_LENDS && s->connected && d->end == DSYNC_OK) {
         open_dovecot(s, MAIL_STRANDED);
     } else if (s->state == GATE_REPAIRS && s->connected && d->end == DSYNC_OK) {
@@ -396,6 +401,33 @@ static void move_messages(struct gate_session *s, enum dsync_task task, const ch
     }
 }
 
+/* The home has a replay of these messages. This store keeps them, and compares again. */
+static void lend_unless_replayed(struct gate_session *s, struct buffer *uids)
+{
+    char text[UID_SET_BYTES_MAX + 1];
+    snprintf(text, sizeof(text), "%.*s", (int)uids->size, uids->size > 0 ? (char *)uids->data : "");
+    move_messages(s, uids->size > 0 ? DSYNC_REPLACE : DSYNC_LEND,
+                  uids->size > 0 ? text : s->stranded.uids.text);
+}
+
+static void lend(struct gate_session *s, const struct uid_set *uids)
+{
+    struct buffer text = {0};
+    if (s->replayed.size == 0 || s->repair.undelete.since_ms != 0) {
+        move_messages(s, DSYNC_LEND, uids->text);
+        return;
+    }
+    s->state = GATE_LENDS;
+    if (buffer_append(&text, uids->text, uids->size) != OK ||
+        buffer_append(&text, s->replayed.data, s->replayed.size) != OK ||
+        buffer_append(&text, "", 1) != OK ||
+        dsync_start(&s->relay.dsync, DSYNC_RECEIVED, s->user, &s->scan.mailbox,
+                    (const char *)text.data) != OK) {
+        session_over(s, MAIL_END_FAILED, "the replayed messages could not be looked for");
+    }
+    buffer_deinit(&text);
+}
+
 /* The work folder must have each message of the old one that the home has not deleted. */
 static void swap(struct gate_session *s, const struct stranded *x)
 {
@@ -438,7 +470,7 @@ static void on_stranded(struct stranded *x, enum status status)
                 ask_record(s);
                 break;
             case REPAIR_LEND:
-                move_messages(s, DSYNC_LEND, x->uids.text);
+                lend(s, &x->uids);
                 break;
             case REPAIR_DISCARD:
                 move_messages(s, DSYNC_REPLACE, x->uids.text);
@@ -546,10 +578,12 @@ static enum mail_end admit(struct gate_session *s, const Mq__MailBegin *m)
     return end;
 }
 
-static enum status take_begin(struct gate_session *s, struct bytes header)
+static enum status take_begin(struct gate_session *s, const struct frame *f)
 {
-    Mq__MailBegin *m = mq__mail_begin__unpack(NULL, header.size, header.data);
-    bool valid = m != NULL && doveadm_user_valid(m->user) && m->probe.len == sizeof(s->probe);
+    Mq__MailBegin *m = mq__mail_begin__unpack(NULL, f->header.size, f->header.data);
+    buffer_clear(&s->replayed);
+    bool valid = m != NULL && buffer_append(&s->replayed, f->payload.data, f->payload.size) == OK &&
+                 doveadm_user_valid(m->user) && m->probe.len == sizeof(s->probe);
     enum mail_end admitted = valid ? admit(s, m) : MAIL_END_FAILED;
     if (valid) {
         snprintf(s->user, sizeof(s->user), "%s", m->user);
@@ -665,7 +699,7 @@ static enum status on_frame(struct connection *c, const struct frame *f)
         s->used_ms = s->gate->loop->now_ms;
         return s->state != GATE_READY ? STATUS_MALFORMED
                : s->list != NULL      ? STATUS_BUSY /* of the last run; it is ending */
-                                      : take_begin(s, f->header);
+                                      : take_begin(s, f);
     }
     bool granted;
     if (f->kind == FRAME_MAIL_PROMISE &&
@@ -673,6 +707,11 @@ static enum status on_frame(struct connection *c, const struct frame *f)
         s->used_ms = s->gate->loop->now_ms;
         relay_promise(c, &s->gate->config->cluster, s->gate->promises(s->gate, s->home));
         return OK;
+    }
+    if (f->kind == FRAME_MAIL_SHADOWS && s->gate->shadows != NULL &&
+        strcmp(s->home, s->gate->config->copies[COPY_PARTNER].store) == 0) {
+        s->used_ms = s->gate->loop->now_ms;
+        return s->gate->shadows(s->gate, c, f);
     }
     if (f->kind == FRAME_MAIL_DATA) {
         return s->state == GATE_RUNS ? take_data(s, f->payload) : OK;
@@ -747,6 +786,9 @@ static void on_closed(struct connection *c, enum status why, const char *text)
     struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
     s->connected = false;
     slots_remove(s->slots, &s->slot);
+    if (s->gate->shadows != NULL) {
+        (void)s->gate->shadows(s->gate, c, NULL);
+    }
     if (s->state == GATE_GREETS &&
         refused_lines_take(&s->gate->refused_lines, s->slot.identity, s->gate->loop->now_ms)) {
         log_warn("event=gate.refused address=%s status=%s why=\"%s\"", c->address, status_name(why),

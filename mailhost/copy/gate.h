@@ -29,7 +29,7 @@
 #include "proto/net/refused_lines.h"
 
 #define GATE_SESSIONS_MAX 256u
-#define GATE_SHARE_MAX    65u     /* of them for one certificate: [copy] runs_max, and promises */
+#define GATE_SHARE_MAX    66u /* of them for one certificate: [copy] runs_max, promises, shadows */
 #define GATE_IDLE_MS_MAX  600000u /* without a run */
 #define GATE_ADMIT_MS_MAX 10000u  /* that a run waits for admit() */
 #define GATE_GREETING_MAX 1024u   /* handshakes, if the process may open enough files */
@@ -62,6 +62,8 @@ struct gate {
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
     /* The answer to a store that asks for a promise (mailhost/lease/lease.h). */
     bool (*promises)(struct gate *g, const char *to);
+    /* A FRAME_MAIL_SHADOWS of the partner; with f == NULL, any connection ends. May be NULL. */
+    enum status (*shadows)(struct gate *g, struct connection *c, const struct frame *f);
     void *arg;
     bool disk_full; /* the owner keeps it up to date: only users with a repair order have runs */
     struct acceptor acceptor;

@@ -374,9 +374,9 @@ static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *r
     snprintf(u->leaves_to, sizeof(u->leaves_to), "%s", row->next);
     u->vouched = row->vouched;
     u->automatic = row->stage == MOVE_AUTOMATIC;
-    bool fails_over = row->next[0] != '\0' && !home_move_is_planned(row->stage);
+    u->fails_over = row->next[0] != '\0' && !home_move_is_planned(row->stage);
     set_member(&h->evicted, &h->evicted_n, &u->evict,
-               fails_over && p->home.closed && !p->moves_here);
+               u->fails_over && p->home.closed && !p->moves_here);
 }
 
 static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, uint64_t read_ms)
@@ -495,6 +495,40 @@ static bool take_page(struct homes *h, const Mq__QueryResult *r)
     return !r->more || (r->loss_after.len > 0 && r->loss_after.len <= sizeof(h->watch.after));
 }
 
+static void lower(uint64_t *ms, uint64_t to_ms, uint64_t ahead_ms)
+{
+    to_ms = to_ms > ahead_ms ? to_ms - ahead_ms : 0;
+    *ms = to_ms < *ms ? to_ms : *ms;
+}
+
+/* If the clock of the record is ahead of ours, a delivery would look older than it is. */
+static void take_times(struct homes *h, const Mq__QueryResult *r)
+{
+    uint64_t wall_ms = clock_wall_ms(&clock_system);
+    uint64_t ahead_ms = r->applied_ms > wall_ms ? r->applied_ms - wall_ms : 0;
+    for (size_t i = 0; i < r->n_stores; i++) {
+        const Mq__StoreSums *s = r->stores[i];
+        struct store_times *t = &h->watch.times[strcmp(s->store, h->config->store) != 0];
+        if (s->mailboxes > 0 || s->homes > 0) {
+            lower(&t->complete_ms, s->complete_ms, ahead_ms);
+            lower(&t->safe_ms, s->complete_ms, ahead_ms);
+            lower(&t->safe_ms, s->waiting_messages > 0 ? s->waiting_after_ms : UINT64_MAX,
+                  ahead_ms);
+        }
+    }
+}
+
+static void end_times(struct homes *h)
+{
+    for (unsigned i = 0; i < TIMES; i++) {
+        struct store_times *t = &h->watch.times[i];
+        if (!h->watch.failed) {
+            h->times[i] = t->complete_ms != UINT64_MAX ? *t : (struct store_times){0};
+        }
+        *t = (struct store_times){UINT64_MAX, UINT64_MAX};
+    }
+}
+
 static void on_page(struct call *c)
 {
     struct homes *h = c->arg;
@@ -506,6 +540,7 @@ static void on_page(struct call *c)
     }
     if (taken && h->watch.after_size == 0) {
         h->watch.first_page_ms = r->applied_ms;
+        take_times(h, r);
     }
     h->watch.after_size = taken && r->more ? r->loss_after.len : 0;
     if (h->watch.after_size > 0) {
@@ -554,6 +589,7 @@ static void watch_next(struct homes *h)
     if (h->watch.shard == SHARDS_MAX) {
         h->watch.heard_ms = h->watch.failed ? h->watch.heard_ms : uv_now(h->loop);
         h->watch.whole_ms = h->watch.failed ? h->watch.whole_ms : h->watch.began_ms;
+        end_times(h);
         h->watch.fails = h->watch.failed;
         h->watch.failed = false;
         h->watch.shard = SHARD_DIRECTORY;
@@ -569,6 +605,9 @@ static void watch_next(struct homes *h)
     }
     m.store = h->config->store;
     m.copies = true;
+    if (h->config->shadow != SHADOWS_OFF && h->watch.after_size == 0) {
+        m.partner = h->config->copies[COPY_PARTNER].store;
+    }
     m.changed_ms = h->watch.since_ms[h->watch.shard];
     m.after = (ProtobufCBinaryData){h->watch.after_size, h->watch.after};
     q.body_case = MQ__QUERY__BODY_HOMES;
@@ -632,7 +671,10 @@ enum status homes_open(struct homes *h, struct error *e)
     list_init(&h->leaving);
     list_init(&h->evicted);
     h->watch.heard_ms = uv_now(h->loop);
+    end_times(h);
+    memset(h->times, 0, sizeof(h->times));
     h->file.directory = c->state_directory[0] != '\0' ? c->state : -1;
+    h->file.name = "homes";
     h->file.add_all = add_all;
     c->cluster = (struct uuid){0};
     enum status s = state_file_read(&h->file, take_line);

@@ -57,6 +57,7 @@ struct home_user {
     char leaves_to[NAME_MAX_BYTES + 1];
     bool vouched;             /* Home.vouched */
     bool automatic;           /* the order is MOVE_AUTOMATIC */
+    bool fails_over;          /* it is any move that is not planned */
     bool paused;              /* the map denies the user, who is not closed yet */
     uint64_t move_generation; /* that HomeConfirm must name */
     uint64_t not_before_ms;
@@ -75,6 +76,13 @@ struct home_question {
     char user[USER_NAME_MAX + 1];
     uint64_t began_ms;
 };
+
+/* Of a store, by the clock of this host; 0: not known. */
+struct store_times {
+    uint64_t complete_ms; /* it has reported all that it had then */
+    uint64_t safe_ms;     /* and all of that has its copy */
+};
+enum { TIMES_OWN, TIMES_PARTNER, TIMES };
 
 struct homes {
     /* Set by the owner before; borrowed. */
@@ -100,6 +108,7 @@ struct homes {
     struct home_user *buckets[HOMES_BUCKETS];
     struct list disputed, moving, leaving, evicted;
     uint64_t disputed_n, moving_n, leaving_n, evicted_n;
+    struct store_times times[TIMES]; /* with shadows: of the last whole round of the watch */
     struct home_question questions[HOMES_QUESTIONS_MAX];
     struct {
         struct call call;
@@ -112,7 +121,8 @@ struct homes {
         uint64_t next_ms, heard_ms, hurry_until_ms;
         /* When this round has begun, and the last one in which each shard has answered. */
         uint64_t began_ms, whole_ms;
-        bool repeats;       /* the next round reads all homes */
+        struct store_times times[TIMES]; /* of this round, so far */
+        bool repeats;                    /* the next round reads all homes */
         bool fails, failed; /* a shard did not answer: in the last round or this one; in this one */
     } watch;
 };

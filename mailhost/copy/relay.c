@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/must.h"
+#include "proto/unpack.h"
 
 void relay_send(struct relay *r, struct bytes data)
 {
@@ -45,22 +46,23 @@ void relay_dsync_drained(struct relay *r)
     connection_resume(&r->connection);
 }
 
-static void send_header(struct connection *c, enum frame_kind kind, const ProtobufCMessage *m)
+static void send_header(struct connection *c, enum frame_kind kind, const ProtobufCMessage *m,
+                        struct bytes payload)
 {
     uint8_t packed[2048]; /* as proto/frame.c has it */
     must(protobuf_c_message_get_packed_size(m) <= sizeof(packed));
     struct bytes header = {packed, protobuf_c_message_pack(m, packed)};
-    if (connection_send_frame(c, kind, header, (struct bytes){NULL, 0}) != OK) {
+    if (connection_send_frame(c, kind, header, payload) != OK) {
         connection_close(c, STATUS_FULL, "the other feed takes no answer");
     }
 }
 
-void relay_begin(struct relay *r, const Mq__MailBegin *m)
+void relay_begin(struct relay *r, const Mq__MailBegin *m, struct bytes payload)
 {
     struct uuid cluster = r->dsync.config->cluster;
     Mq__MailBegin bound = *m;
     bound.cluster = (ProtobufCBinaryData){sizeof(cluster), cluster.bytes};
-    send_header(&r->connection, FRAME_MAIL_BEGIN, &bound.base);
+    send_header(&r->connection, FRAME_MAIL_BEGIN, &bound.base, payload);
 }
 
 void relay_end(struct relay *r, enum mail_end end, const char *text)
@@ -70,7 +72,7 @@ void relay_end(struct relay *r, enum mail_end end, const char *text)
     snprintf(cut, sizeof(cut), "%s", text);
     m.end = end;
     m.text = cut;
-    send_header(&r->connection, FRAME_MAIL_END, &m.base);
+    send_header(&r->connection, FRAME_MAIL_END, &m.base, (struct bytes){0});
 }
 
 void relay_promise(struct connection *c, const struct uuid *cluster, bool granted)
@@ -79,7 +81,7 @@ void relay_promise(struct connection *c, const struct uuid *cluster, bool grante
     Mq__MailPromise m = MQ__MAIL_PROMISE__INIT;
     m.cluster = (ProtobufCBinaryData){sizeof(id), id.bytes};
     m.granted = granted;
-    send_header(c, FRAME_MAIL_PROMISE, &m.base);
+    send_header(c, FRAME_MAIL_PROMISE, &m.base, (struct bytes){0});
 }
 
 bool relay_read_promise(const struct frame *f, const struct uuid *cluster, bool *out_granted)
@@ -90,4 +92,17 @@ bool relay_read_promise(const struct frame *f, const struct uuid *cluster, bool 
     *out_granted = valid && m->granted;
     mq__mail_promise__free_unpacked(m, NULL);
     return valid;
+}
+
+bool relay_shadows(struct connection *c, const ProtobufCMessage *m)
+{
+    struct block *b = pack_block(m);
+    enum status s = b == NULL ? STATUS_NO_MEMORY
+                              : connection_send_frame(c, FRAME_MAIL_SHADOWS, (struct bytes){0},
+                                                      (struct bytes){b->data, b->size});
+    block_unref(b);
+    if (s != OK) {
+        connection_close(c, s, "the other feed takes no shadows");
+    }
+    return s == OK;
 }

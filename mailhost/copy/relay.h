@@ -43,13 +43,15 @@ void relay_throttle(struct relay *r, bool on);
 void relay_connection_drained(struct relay *r);
 void relay_dsync_drained(struct relay *r);
 
-/* Adds the cluster of this feed. */
-void relay_begin(struct relay *r, const Mq__MailBegin *m);
+/* Adds the cluster of this feed. payload: see proto/feed.proto. */
+void relay_begin(struct relay *r, const Mq__MailBegin *m, struct bytes payload);
 void relay_end(struct relay *r, enum mail_end end, const char *text);
 
 /* Sends FRAME_MAIL_PROMISE: the question, or the answer. */
 void relay_promise(struct connection *c, const struct uuid *cluster, bool granted);
 /* false: it is no such frame, or one of another cluster. */
 bool relay_read_promise(const struct frame *f, const struct uuid *cluster, bool *out_granted);
+/* Sends FRAME_MAIL_SHADOWS. false: it has closed the connection instead. */
+bool relay_shadows(struct connection *c, const ProtobufCMessage *m);
 
 #endif

@@ -18,6 +18,7 @@ struct run {
     bool must_gain;                  /* it fails if it is in vain */
     struct prune_bounds prune;
     struct repair_progress repair;
+    const struct buffer *replayed; /* for a repair: see FRAME_MAIL_BEGIN; may be NULL */
     uint64_t started_ms;
     /* The answer: */
     bool yielded; /* it was ended, or never began, because the run to the partner goes first */

@@ -179,7 +179,9 @@ static void ask_gate(struct sender *r)
     m.lacks_folders = r->run.lacks_folders;
     m.probe = (ProtobufCBinaryData){sizeof(r->run.probe), r->run.probe.bytes};
     enter(r, SENDER_ASKS);
-    relay_begin(&r->relay, &m);
+    const struct buffer *ids = r->run.replayed;
+    relay_begin(&r->relay, &m,
+                ids != NULL ? (struct bytes){ids->data, ids->size} : (struct bytes){0});
 }
 
 static bool read_folder(const Mq__MailFolder *f, struct dsync_mailbox *out)

@@ -16,8 +16,6 @@
 #include "base/list.h"
 #include "base/must.h"
 
-#define NAME       "homes"
-#define NEW_NAME   "homes.new"
 #define SUM_SIZE   9u /* eight digits and a blank */
 #define SPARE_SIZE (64u * 1024u)
 
@@ -67,7 +65,7 @@ enum status state_file_read(struct state_file *f, bool (*take)(struct state_file
     if (f->directory < 0) {
         return OK;
     }
-    int fd = openat(f->directory, NAME, O_RDONLY | O_CLOEXEC);
+    int fd = openat(f->directory, f->name, O_RDONLY | O_CLOEXEC);
     FILE *in = fd >= 0 ? fdopen(fd, "r") : NULL;
     if (in == NULL) {
         enum status s = errno == ENOENT ? OK : status_from_errno(errno);
@@ -127,10 +125,12 @@ static void on_work(uv_work_t *w)
 {
     struct state_file *f = container_of(w, struct state_file, work);
     int dir = f->directory;
-    int fd = openat(dir, f->replaces ? NEW_NAME : NAME,
+    char fresh[32];
+    snprintf(fresh, sizeof(fresh), "%s.new", f->name);
+    int fd = openat(dir, f->replaces ? fresh : f->name,
                     O_WRONLY | O_CLOEXEC | (f->replaces ? O_CREAT | O_TRUNC : O_APPEND), 0600);
     bool done = fd >= 0 && write_all(fd, &f->written) && fdatasync(fd) == 0 &&
-                (!f->replaces || (renameat(dir, NEW_NAME, dir, NAME) == 0 && fsync(dir) == 0));
+                (!f->replaces || (renameat(dir, fresh, dir, f->name) == 0 && fsync(dir) == 0));
     f->error = done ? 0 : errno;
     if (fd >= 0) {
         close(fd);

@@ -1,5 +1,5 @@
-/* The file `homes` in the state directory of the feed: lines of text, each with a checksum. A
- * handle; homes.h says what the lines mean. A later line overrides an earlier one.
+/* A file in the state directory of the feed: lines of text, each with a checksum. A handle; its
+ * owner says what the lines mean. A later line overrides an earlier one.
  *
  *   state_file_open -> state_file_read, once -> state_file_add ... -> state_file_turn -> `synced`
  *
@@ -20,6 +20,7 @@
 struct state_file {
     /* Set by the owner before. */
     int directory; /* borrowed; -1: nothing is kept, and each line counts as synced */
+    const char *name;
     void (*add_all)(struct state_file *f); /* adds the lines of a whole new file */
     uint64_t added, synced;                /* lines since the start */
     enum status failed;                    /* of the last write */

@@ -342,7 +342,7 @@ static enum status send_order(struct dsync *d, struct dsync_order *order, const 
         d->worker = -1;
     }
     if (d->worker < 0) {
-        d->worker = helper_send_for_worker(d->config->helper);
+        d->worker = helper_send_for_worker(d->config->helper, DOVEADM_DSYNC);
     }
     if (sendmsg(d->worker, &m, MSG_NOSIGNAL | MSG_DONTWAIT) > 0) {
         return OK;

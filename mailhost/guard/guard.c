@@ -28,13 +28,14 @@ struct guard {
     const struct guard_options *o;
     int state, listener;
     int feed; /* -1: none is connected */
-    bool armed, synced;
+    bool armed, synced, with_postfix;
     uint64_t until_ms;
     uint64_t stop_ms; /* 0: nobody wants its end */
     enum { GUARD_SERVES, GUARD_KILLS, GUARD_FENCED } phase;
 };
 
 static volatile sig_atomic_t signalled;
+static const char *const stopped[GUARD_SERVERS] = {"stopped", "stopped-postfix"};
 
 /* ---- files ---- */
 
@@ -89,9 +90,9 @@ static bool write_time(const struct guard_options *o, const char *name, uint64_t
 }
 
 /* A disk that fails counts as armed. */
-static bool is_armed(const struct guard_options *o)
+static bool has_mark(const struct guard_options *o, const char *name)
 {
-    return access(path_of(o->state, "armed").text, F_OK) == 0 || errno != ENOENT;
+    return access(path_of(o->state, name).text, F_OK) == 0 || errno != ENOENT;
 }
 
 static uint64_t forced_ms(const struct guard_options *o, uint64_t now_ms)
@@ -100,19 +101,20 @@ static uint64_t forced_ms(const struct guard_options *o, uint64_t now_ms)
     return until_ms > now_ms ? until_ms - now_ms : 0;
 }
 
-static void note_stopped(const struct guard_options *o)
+static void note_stopped(const struct guard_options *o, enum guard_server server)
 {
     (void)mkdir(o->run, 0755);
-    (void)write_time(o, "stopped", 0);
+    (void)write_time(o, stopped[server], 0);
 }
 
-bool guard_check(const struct guard_options *o)
+bool guard_check(const struct guard_options *o, enum guard_server server)
 {
     uint64_t now_ms = clock_boot_ms();
-    if (!is_armed(o) || now_ms < read_time(o, "lease") || forced_ms(o, now_ms) > 0) {
+    if (!has_mark(o, "armed") || (server == GUARD_POSTFIX && !has_mark(o, "postfix")) ||
+        now_ms < read_time(o, "lease") || forced_ms(o, now_ms) > 0) {
         return true;
     }
-    note_stopped(o);
+    note_stopped(o, server);
     return false;
 }
 
@@ -128,11 +130,11 @@ enum status guard_force(const struct guard_options *o, uint64_t for_ms, struct e
 
 /* ---- the fence ---- */
 
-static struct cgroup_count each_cgroup(const struct guard *g,
+static struct cgroup_count each_cgroup(const struct guard *g, enum guard_server server,
                                        void (*each)(const char *name, struct cgroup_count *count))
 {
     struct cgroup_count count = {0};
-    for (char *const *name = g->o->cgroups; *name != NULL; name++) {
+    for (char *const *name = g->o->servers[server].cgroups; *name != NULL; name++) {
         each(*name, &count);
     }
     return count;
@@ -140,9 +142,14 @@ static struct cgroup_count each_cgroup(const struct guard *g,
 
 static void fence(struct guard *g)
 {
-    struct cgroup_count found = each_cgroup(g, cgroup_kill);
-    if (found.processes > 0) {
-        note_stopped(g->o);
+    struct cgroup_count found = {0};
+    for (enum guard_server s = 0; s < (g->with_postfix ? GUARD_SERVERS : GUARD_POSTFIX); s++) {
+        struct cgroup_count killed = each_cgroup(g, s, cgroup_kill);
+        if (killed.processes > 0) {
+            note_stopped(g->o, s);
+        }
+        found.processes += killed.processes;
+        found.unfit |= killed.unfit;
     }
     bool empty = found.processes == 0 && !found.unfit;
     if (!empty && g->phase != GUARD_KILLS) {
@@ -153,25 +160,32 @@ static void fence(struct guard *g)
     g->phase = empty ? GUARD_FENCED : GUARD_KILLS;
 }
 
+static void start_if_stopped(const struct guard_options *o, enum guard_server server)
+{
+    const char *start = o->servers[server].start;
+    if (unlink(path_of(o->run, stopped[server]).text) != 0 || start == NULL) {
+        return;
+    }
+    log_info("event=guard.starts command=\"%s\"", start);
+    pid_t child = fork();
+    if (child == 0) {
+        signal(SIGCHLD, SIG_DFL);
+        execl("/bin/sh", "sh", "-c", start, NULL);
+        _exit(127);
+    }
+    if (child < 0) {
+        note_stopped(o, server);
+    }
+}
+
 static void serve(struct guard *g)
 {
     if (g->phase != GUARD_SERVES) {
         log_info("event=guard.serves");
         g->phase = GUARD_SERVES;
     }
-    if (unlink(path_of(g->o->run, "stopped").text) != 0 || g->o->start == NULL) {
-        return;
-    }
-    log_info("event=guard.starts command=\"%s\"", g->o->start);
-    pid_t child = fork();
-    if (child == 0) {
-        signal(SIGCHLD, SIG_DFL);
-        execl("/bin/sh", "sh", "-c", g->o->start, NULL);
-        _exit(127);
-    }
-    if (child < 0) {
-        note_stopped(g->o);
-    }
+    start_if_stopped(g->o, GUARD_DOVECOT);
+    start_if_stopped(g->o, GUARD_POSTFIX);
 }
 
 static void enforce(struct guard *g)
@@ -211,6 +225,17 @@ static void set_armed(struct guard *g, bool armed)
     }
 }
 
+/* If this fails, Postfix may start without a lease after a reboot, and is killed then. */
+static void set_with_postfix(struct guard *g, bool with)
+{
+    if (with != g->with_postfix) {
+        g->with_postfix = with;
+        (void)(with ? mknodat(g->state, "postfix", S_IFREG | 0644, 0)
+                    : unlinkat(g->state, "postfix", 0));
+        (void)fsync(g->state);
+    }
+}
+
 static struct guard_report obey(struct guard *g, const struct guard_order *order)
 {
     uint64_t now_ms = clock_boot_ms();
@@ -225,7 +250,7 @@ static struct guard_report obey(struct guard *g, const struct guard_order *order
         (void)unlink(path_of(g->o->run, "forced").text);
     }
     enforce(g);
-    struct cgroup_count found = each_cgroup(g, cgroup_look);
+    struct cgroup_count found = each_cgroup(g, GUARD_DOVECOT, cgroup_look);
     return (struct guard_report){
         .traits = (g->armed && g->synced ? GUARD_ARMED : 0u) |
                   (g->phase != GUARD_SERVES ? GUARD_FENCES : 0u) |
@@ -247,10 +272,12 @@ static void hear_feed(struct guard *g)
 {
     struct guard_order order;
     if (recv(g->feed, &order, sizeof(order), MSG_TRUNC) != sizeof(order) ||
-        order.word > GUARD_REFUSE) {
+        (order.word & ~(uint64_t)GUARD_WITH_POSTFIX) > GUARD_REFUSE) {
         hang_up(g);
         return;
     }
+    set_with_postfix(g, (order.word & GUARD_WITH_POSTFIX) != 0);
+    order.word &= ~(uint64_t)GUARD_WITH_POSTFIX;
     struct guard_report report = obey(g, &order);
     if (send(g->feed, &report, sizeof(report), MSG_NOSIGNAL) < 0) {
         hang_up(g);
@@ -345,7 +372,8 @@ enum status guard_run(const struct guard_options *o, struct error *e)
 {
     struct guard g = {.o = o, .state = -1, .listener = -1, .feed = -1};
     enum status s = open_files(&g, e);
-    g.armed = is_armed(o);
+    g.armed = has_mark(o, "armed");
+    g.with_postfix = has_mark(o, "postfix");
     g.until_ms = read_time(o, "lease");
     if (s != OK) {
         if (s != STATUS_BUSY) {

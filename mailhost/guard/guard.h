@@ -8,10 +8,12 @@
  * where it was, and `mailguard check` needs no guard that runs:
  *
  *   STATE/armed    exists while it is armed; synced
+ *   STATE/postfix  exists while the fence is for Postfix, too (docs/design/shadows.md); synced
  *   RUN/syncing    exists until that is so
  *   RUN/lease      the end of the lease
  *   RUN/forced     the end of `mailguard serve`
- *   RUN/stopped    exists when the mail server must be started with the next lease */
+ *   RUN/stopped    exists when the mail server must be started with the next lease. Postfix has
+ *                  RUN/stopped-postfix */
 #ifndef MQ_MAILHOST_GUARD_GUARD_H
 #define MQ_MAILHOST_GUARD_GUARD_H
 
@@ -25,18 +27,22 @@
 #define GUARD_IDLE_MS         500u  /* instead, while it is not armed */
 #define GUARD_STOP_MS         8000u /* so long a guard that must end waits to be disarmed */
 
+enum guard_server { GUARD_DOVECOT, GUARD_POSTFIX, GUARD_SERVERS };
+
 struct guard_options {       /* all borrowed */
     const char *state, *run; /* directories */
     const char *user;        /* of the feed */
-    const char *start;       /* for the shell; NULL: none */
-    char *const *cgroups;    /* as cgroup.h names them; NULL ends the list */
+    struct {
+        const char *start;    /* for the shell; NULL: none */
+        char *const *cgroups; /* as cgroup.h names them; NULL ends the list */
+    } servers[GUARD_SERVERS];
 };
 
 /* Runs until SIGTERM or SIGINT. A guard that is still armed then fences before it returns. An error
  * comes only from the start: BUSY if another guard runs, NOT_FOUND, or the status of an errno. */
 enum status guard_run(const struct guard_options *o, struct error *e);
 /* May the mail server start now? If not, the guard starts it with the next lease. */
-bool guard_check(const struct guard_options *o);
+bool guard_check(const struct guard_options *o, enum guard_server server);
 /* The host serves without a lease for so long; 0 ends that. The status of an errno. */
 enum status guard_force(const struct guard_options *o, uint64_t for_ms, struct error *e);
 

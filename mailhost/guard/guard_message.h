@@ -16,6 +16,8 @@ enum guard_word {
     GUARD_REFUSE /* as ARM, and `mailguard serve` ends: the partner takes the users */
 };
 
+#define GUARD_WITH_POSTFIX 0x100u /* added to the word: the partner would replay this queue */
+
 struct guard_order {
     uint64_t word;     /* enum guard_word */
     uint64_t until_ms; /* the end of the lease. An earlier one than before changes nothing */

@@ -47,7 +47,8 @@ enum doveadm_ask {
     DOVEADM_MAP_MOVES, /* it also writes MAP_ROUTES */
     DOVEADM_DRAIN,     /* no command line: ends the sessions of the users in a file (drain.h) */
     DOVEADM_SPACE,     /* no command line: free and all bytes of the disk with the path `user` */
-    DOVEADM_DSYNC      /* no command line, but a worker (dsync_worker.h) */
+    DOVEADM_DSYNC,     /* no command line, but a worker (dsync_worker.h) */
+    DOVEADM_QUEUE      /* the same (queue_door.h) */
 };
 
 struct doveadm_question {

@@ -53,6 +53,9 @@ enum dsync_task {
     DSYNC_UNDELETE_HERE,
     DSYNC_FLAGS, /* no run. The messages in the text get the flags in `name`, and no others */
     DSYNC_READ,  /* no run (reader.h). The text has UIDs; that of DSYNC_OK is a struct reading */
+    /* No run (received.h). The text has queue IDs, and that of DSYNC_OK has those that were found.
+     * With UIDs of `source` before the IDs, it has the UIDs that were found. */
+    DSYNC_RECEIVED,
     DSYNC_TASKS
 };
 

@@ -14,8 +14,10 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "mailhost/base/uid_set.h"
+#include "mailhost/helper/answer.h"
 #include "mailhost/helper/kept.h"
 #include "mailhost/helper/reader.h"
+#include "mailhost/helper/received.h"
 #include "mailhost/helper/stamp.h"
 #include "mailhost/helper/undelete.h"
 #include "mailhost/helper/work_folder.h"
@@ -86,23 +88,10 @@ static void leave(struct doveadm_server *s)
 /* stream: passed to the feed, and closed here; -1: none. */
 static void say(struct worker *w, enum dsync_end end, const char *text, size_t size, int stream)
 {
-    union {
-        struct cmsghdr header;
-        char bytes[CMSG_SPACE(sizeof(int))];
-    } control = {.header = {CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS}};
     struct dsync_word word = {end};
     struct iovec v[] = {{&word, sizeof(word)}, {(void *)text, size}};
-    struct msghdr m = {.msg_iov = v, .msg_iovlen = 2};
-    if (stream >= 0) {
-        memcpy(CMSG_DATA(&control.header), &stream, sizeof(stream));
-        m.msg_control = control.bytes;
-        m.msg_controllen = sizeof(control.bytes);
-    }
-    if (sendmsg(w->dovecot.feed, &m, MSG_NOSIGNAL) < 0) {
+    if (!helper_answer(w->dovecot.feed, v, 2, stream)) {
         leave(&w->dovecot);
-    }
-    if (stream >= 0) {
-        close(stream);
     }
 }
 
@@ -240,6 +229,19 @@ static bool fetch_uids(struct worker *w, const struct dsync_mailbox *m)
     return whole;
 }
 
+/* The answer takes the place of the text. */
+static bool find_received(struct worker *w, const struct dsync_mailbox *m, char *text)
+{
+    char *ids = text + strspn(text, "0123456789:,");
+    if (ids == text || *ids != ' ') {
+        return received_find_ids(&w->dovecot, text, text);
+    }
+    *ids++ = '\0';
+    bool whole = received_find_uids(&w->dovecot, &m->source, text, ids, &w->uids);
+    snprintf(text, DSYNC_STATE_MAX, "%.*s", (int)w->uids.size, w->uids.text);
+    return whole;
+}
+
 /* doveadm takes no empty list. */
 static bool replace_flags(struct doveadm_server *s, const struct dsync_mailbox *m, const char *uids)
 {
@@ -260,11 +262,12 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
 {
     static const char base64[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=";
-    bool uids = o->task >= DSYNC_LEND;
+    bool uids = o->task >= DSYNC_LEND && o->task != DSYNC_RECEIVED;
     return o->task < DSYNC_TASKS && IS_STRING(o->user) && doveadm_user_valid(o->user) &&
            IS_STRING(o->mailbox.name) && IS_STRING(o->names.prefix) &&
            text_n <= (uids ? UID_SET_BYTES_MAX : DSYNC_STATE_MAX) &&
-           (o->task == DSYNC_STAMPS || strspn(text, uids ? "0123456789:," : base64) == text_n);
+           (o->task == DSYNC_STAMPS || o->task == DSYNC_RECEIVED ||
+            strspn(text, uids ? "0123456789:," : base64) == text_n);
 }
 
 static void prepare(struct doveadm_server *s, const struct dsync_order *o)
@@ -339,6 +342,8 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
             return replace_flags(s, &o->mailbox, text);
         case DSYNC_READ:
             return reader_read(s, &o->mailbox.guid, text, &w->reading);
+        case DSYNC_RECEIVED:
+            return find_received(w, &o->mailbox, text);
         case DSYNC_PRUNE:
         case DSYNC_PRUNE_FOLDER:
             return kept_prune(s, o, text);
@@ -392,6 +397,8 @@ static void work(struct worker *w)
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
     } else if (order.o.task == DSYNC_UNDELETE_LEND) {
         say(w, DSYNC_OK, (const char *)&order.o.mailbox, sizeof(order.o.mailbox), -1);
+    } else if (order.o.task == DSYNC_RECEIVED) {
+        say(w, DSYNC_OK, order.text, strlen(order.text), -1);
     } else if (order.o.task == DSYNC_READ) {
         say(w, DSYNC_OK, (const char *)&w->reading, sizeof(w->reading), -1);
     } else if (order.o.task != DSYNC_COPY && order.o.task != DSYNC_REFILL) {

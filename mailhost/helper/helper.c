@@ -25,6 +25,7 @@
 #include "mailhost/helper/kept.h"
 #include "mailhost/helper/map.h"
 #include "mailhost/helper/probe_message.h"
+#include "mailhost/helper/queue_door.h"
 
 #define EXIT_REFUSED 64
 #define EXIT_FAILED  74
@@ -303,6 +304,11 @@ static void keep(const struct order *o, const struct feed_config *config)
 
 /* ---- the helper ---- */
 
+static bool is_for_worker(const struct order *o)
+{
+    return o->q.ask == DOVEADM_DSYNC || o->q.ask == DOVEADM_QUEUE;
+}
+
 static bool is_pipe(int fd)
 {
     struct stat st;
@@ -319,7 +325,7 @@ static bool is_sealed(int fd)
  * than pipes and a memory file: it could name any file without a right to read it. */
 static bool order_valid(const struct order *o)
 {
-    if (o->q.ask == DOVEADM_DSYNC) {
+    if (is_for_worker(o)) {
         return o->fds_n == FD_FEED + 1;
     }
     return o->fds_n >= FD_FILE && o->fds_n <= FDS_MAX && is_pipe(o->fds[FD_IN]) &&
@@ -393,14 +399,17 @@ static void reap(struct children *c, uint64_t keepers_max)
 static void start(struct children *c, int feed, const struct order *o,
                   const struct feed_config *config)
 {
-    bool worker = o->q.ask == DOVEADM_DSYNC;
+    bool worker = is_for_worker(o);
     pid_t pid = worker && c->workers_n == HELPER_WORKERS_MAX ? -1 : fork();
     if (pid == 0) {
         close(feed);
-        if (worker) {
+        if (o->q.ask == DOVEADM_QUEUE) {
+            queue_door_serve(o->fds[FD_FEED], config);
+        } else if (worker) {
             dsync_worker_serve(o->fds[FD_FEED], config);
+        } else {
+            keep(o, config);
         }
-        keep(o, config);
         _exit(0);
     }
     if (pid > 0 && worker) {

@@ -12,12 +12,14 @@
  * filter (answer_filter.h). All other output goes straight to the feed. When a keeper is killed,
  * the kernel kills its child.
  *
- * To copy mail, the feed asks for workers instead (dsync_worker.h). They stay for as long as the
- * feed holds their sockets. The feed's side of all this is mailhost/process/helper_client.h.
+ * To copy mail, the feed asks for workers instead (dsync_worker.h), and so it does for shadows
+ * (queue_door.h). They stay for as long as the feed holds their sockets. The feed's side of all
+ * this is mailhost/process/helper_client.h.
  *
  * Root executes this room, and of the lower rooms only these parts:
  *   - base/settings.h and mailhost/base/feed_config.h read the configuration, and look up values
- *   - mailhost/base/uid_set.h, mailhost/base/mailbox_name.h and proto/undelete.h, which are pure
+ *   - uid_set.h, mailbox_name.h and queue_id.h of mailhost/base/, and proto/undelete.h: all pure
+ *   - mailhost/base/postconf.h
  *   - small functions of base/ for text, buffers, UUIDs and the clock
  * Under systemd that is all, because the feed never is root. When root starts the feed by hand,
  * main() also reads the key and the certificates (proto/tls.h), and opens the socket to the helper.

@@ -41,6 +41,7 @@ static void tell_guard(struct lease *l)
 {
     struct sockaddr_un a = {.sun_family = AF_UNIX};
     struct guard_order order = lease_plan_order(&l->state);
+    order.word |= l->config->shadow != SHADOWS_OFF ? GUARD_WITH_POSTFIX : 0;
     if (l->guard < 0) {
         memcpy(a.sun_path, l->config->guard_socket, sizeof(l->config->guard_socket));
         l->guard = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -150,6 +151,7 @@ static void ask_quorum(struct lease *l, uint64_t now_ms)
     m.serves = l->host.denies && l->host.probed && !l->host.sick && !guard_has(l, GUARD_FENCES) &&
                now_ms >= l->recovered_ms;
     m.ready = m.serves && l->host.routes && lease_can_fence(l);
+    m.shadows = l->config->shadow != SHADOWS_OFF;
     admin.body_case = MQ__ADMIN__BODY_HOST_LEASE;
     admin.host_lease = &m;
     l->asked_ms = now_ms;
@@ -237,7 +239,7 @@ void lease_tick(struct lease *l)
         ask_quorum(l, now_ms);
     }
     if (!is_wanted(l)) {
-        promise_close(&l->promise);
+        dialer_close(&l->promise.dialer);
     } else if (now_ms >= l->promise_ms + HOST_RENEW_MS) {
         l->promise_ms = now_ms;
         promise_ask(&l->promise);
@@ -248,8 +250,9 @@ void lease_tick(struct lease *l)
 void lease_start(struct lease *l)
 {
     l->state.place = l->homes->place;
-    l->promise.config = l->config;
+    l->promise.dialer.config = l->config;
     l->promise.answered = on_promise;
+    promise_start(&l->promise);
     l->guard = -1;
     l->heard_ms = l->partner_ms = l->ticked_ms = clock_boot_ms();
 }
@@ -272,6 +275,6 @@ void lease_close(struct lease *l)
             "event=lease.still_armed message=MQ-GUARD-FENCED then=\"Dovecot stops within ten "
             "seconds, unless the feed starts again\"");
     }
-    promise_close(&l->promise);
+    dialer_close(&l->promise.dialer);
     hang_up(l);
 }

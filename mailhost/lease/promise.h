@@ -8,30 +8,19 @@
 #ifndef MQ_MAILHOST_LEASE_PROMISE_H
 #define MQ_MAILHOST_LEASE_PROMISE_H
 
-#include "mailhost/base/feed_config.h"
-#include "proto/net/connection.h"
-#include "proto/net/lookup.h"
+#include "mailhost/copy/dialer.h"
 
 #define PROMISE_ANSWER_MS 3000u
 
 struct promise {
-    /* Set by the owner before; borrowed. */
-    struct loop *loop;
-    const struct feed_config *config;
-    struct tls_context *const *tls;
+    /* The owner sets `loop`, `config` and `tls` of the dialer before, and answered(). */
+    struct dialer dialer;
     void (*answered)(struct promise *p, const char *store, bool granted, uint64_t asked_ms);
-
-    enum { PROMISE_CLOSED, PROMISE_DIALS, PROMISE_READY, PROMISE_ASKED } state;
-    uint64_t since_ms; /* by clock_boot_ms() */
-    struct copy_target target;
-    struct lookup lookup;
-    unsigned tried; /* addresses */
-    struct connection connection;
+    uint64_t asked_ms; /* by clock_boot_ms(); 0: no question is under way */
 };
 
-/* To be called once in each HOST_RENEW_MS. */
+void promise_start(struct promise *p);
+/* To be called once in each HOST_RENEW_MS. dialer_close() ends that until the next call. */
 void promise_ask(struct promise *p);
-/* It may be asked again later. The memory stays until the loop has run out. */
-void promise_close(struct promise *p);
 
 #endif

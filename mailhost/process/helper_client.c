@@ -49,10 +49,10 @@ int helper_send(int helper, const struct doveadm_question *q, const int pipes[3]
     return send_order(helper, q, fds, file >= 0 ? FDS_MAX : FD_FILE);
 }
 
-int helper_send_for_worker(int helper)
+int helper_send_for_worker(int helper, enum doveadm_ask kind)
 {
     int fds[] = {-1};
-    return send_order(helper, &(struct doveadm_question){.ask = DOVEADM_DSYNC}, fds, 1);
+    return send_order(helper, &(struct doveadm_question){.ask = kind}, fds, 1);
 }
 
 bool helper_ended(int helper)

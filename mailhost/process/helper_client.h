@@ -11,7 +11,7 @@ int helper_connect(const char *path);
 int helper_send(int helper, const struct doveadm_question *q, const int pipes[3], int file);
 /* Returns the socket to a new worker, or -1: the helper has ended, or too much waits for it. When
  * there are HELPER_WORKERS_MAX already, the socket soon ends. */
-int helper_send_for_worker(int helper);
+int helper_send_for_worker(int helper, enum doveadm_ask kind);
 /* Then nothing can be asked any more. Also for the socket to a worker that has nothing to say. */
 bool helper_ended(int helper);
 

@@ -303,7 +303,12 @@ static bool sent_event(const struct reader *service, struct maillog_event *e)
 {
     struct reader tag = *service;
     struct reader reply = {e->reply, e->reply + strlen(e->reply)};
+    struct reader agent = *service, queued = reply;
     e->kind = MAILLOG_SENT;
+    e->by_smtp = skip(&agent, "smtp") && at_end(&agent);
+    while (find(&queued, " queued as ") && !(read_id(&queued, e->successor) && at_end(&queued))) {
+        e->successor[0] = '\0';
+    }
     if (skip(&tag, "discard") && at_end(&tag)) {
         e->kind = MAILLOG_DISCARDED;
     } else if (skip(&tag, "local") && at_end(&tag) && skip(&reply, "forwarded as ")) {
@@ -390,6 +395,10 @@ bool maillog_event(const struct maillog_entry *entry, struct maillog_event *out_
     }
     if (skip(&tag, "pickup") && at_end(&tag)) {
         return pickup_event(&r, out_e);
+    }
+    if (skip(&r, "hold: ") || skip(&r, "milter-hold: ")) {
+        out_e->kind = MAILLOG_HELD;
+        return true;
     }
     return skip(&r, "to=") && recipient_event(&service, &r, out_e);
 }

@@ -33,6 +33,7 @@ enum maillog_kind {
     MAILLOG_REMOVED,  /* qmgr has done with it */
     MAILLOG_DELETED,  /* postsuper -d */
     MAILLOG_REQUEUED, /* taken up again by pickup, as `successor` */
+    MAILLOG_HELD      /* by a check or a milter, before it is accepted */
 };
 
 struct maillog_event {
@@ -42,7 +43,8 @@ struct maillog_event {
     char recipient[POSTQUEUE_ADDRESS_MAX + 1];
     char orig_recipient[POSTQUEUE_ADDRESS_MAX + 1]; /* of local always: it may be one of several */
     char reply[POSTQUEUE_REPLY_MAX + 1];
-    char successor[POSTQUEUE_ID_MAX + 1];
+    char successor[POSTQUEUE_ID_MAX + 1]; /* of MAILLOG_SENT: if the reply ends with "queued as" */
+    bool by_smtp;
 };
 
 struct maillog_part { /* borrowed from the line */

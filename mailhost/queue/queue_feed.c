@@ -361,8 +361,8 @@ static void loaded(struct queue_feed *q)
 static bool on_event(struct queue_log *l, const struct maillog_event *e)
 {
     struct queue_feed *q = l->arg;
-    if (e->kind == MAILLOG_DEFERRED) { /* the next sweep tells its reason */
-        q->counters.deferred++;
+    if (e->kind == MAILLOG_DEFERRED || e->kind == MAILLOG_HELD) { /* the next sweep tells more */
+        q->counters.deferred += e->kind == MAILLOG_DEFERRED;
         return true;
     }
     bool ends =

@@ -9,6 +9,7 @@
 #include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/request/forward.h"
+#include "node/request/hint.h"
 #include "node/self.h"
 #include "proto/unpack.h"
 
@@ -85,6 +86,8 @@ static bool audited(const Mq__Admin *a)
         case MQ__ADMIN__BODY_OPERATIONS:
         case MQ__ADMIN__BODY_HOST_LEASE:
         case MQ__ADMIN__BODY_DOCTOR:
+        case MQ__ADMIN__BODY_ALONE: /* it becomes an event */
+        case MQ__ADMIN__BODY_TRACE:
         case MQ__ADMIN__BODY__NOT_SET:
         case _MQ__ADMIN__BODY__CASE_IS_INT_SIZE:
             break;
@@ -147,6 +150,13 @@ static void start(struct request *r, const Mq__Admin *a)
         case MQ__ADMIN__BODY_HOST_LEASE:
             r->queries = true;
             grants_ask(&r->service->admin->arbiter.grants, r, a->host_lease);
+            break;
+        case MQ__ADMIN__BODY_ALONE:
+            config_alone_start(r, a->alone);
+            break;
+        case MQ__ADMIN__BODY_TRACE:
+            r->queries = true;
+            hint_trace(r, a->trace);
             break;
         default:
             request_refuse(r, STATUS_INVALID, "nothing this version can do");

@@ -86,7 +86,7 @@ static void on_written(struct request *r, const struct response *a)
 static bool is_command(const struct event *e)
 {
     return strcmp(e->id, "MQ-EVENT-CHANGED") == 0 || strcmp(e->id, "MQ-EVENT-FAILOVER") == 0 ||
-           strcmp(e->id, "MQ-EVENT-INCIDENT") == 0;
+           strcmp(e->id, "MQ-EVENT-INCIDENT") == 0 || strcmp(e->id, "MQ-EVENT-QUEUE") == 0;
 }
 
 static bool is_routine(const struct event *e)

@@ -29,7 +29,8 @@ struct admin {
     struct arbiter arbiter;
     const struct incident *incident; /* the newest one, from the journal; NULL: not read yet */
     struct forecaster forecaster;
-    struct list tasks; /* struct task, link */
+    uint64_t alone_ms[FEEDS_MAX]; /* of the last AdminAlone, by a hash of the store */
+    struct list tasks;            /* struct task, link */
 };
 
 /* Waits for time. Embedded in a task that does not end at once. */

@@ -43,6 +43,14 @@ void cluster_config_applied(struct cluster_config *c)
     c->dirty = true;
 }
 
+size_t cluster_config_items(const struct setting_list *list, char *out[SETTING_LIST_MAX])
+{
+    for (unsigned i = 0; i < list->n; i++) {
+        out[i] = (char *)(uintptr_t)list->items[i];
+    }
+    return list->n;
+}
+
 /* ---- taking ---- */
 
 void cluster_config_defaults(const struct cluster_config *own, struct cluster_settings *out)
@@ -81,6 +89,9 @@ static void put_in_force(struct cluster_config *own, const struct cluster_settin
     own->level = t.level > own->level ? t.level : own->level;
     own->user_shards = s->user_shards;
     own->copy_to = s->copy_to;
+    own->takeovers = s->takeovers;
+    own->alone = s->alone;
+    memcpy(own->emergency, s->emergency, sizeof(own->emergency));
     own->delay_max_ms = s->delay_max_ms;
     own->lag_max_ms = s->lag_max_ms;
     own->interval_min_ms = s->interval_min_ms;
@@ -106,6 +117,8 @@ static void tell(const struct cluster_config *c, const Mq__Settings *now)
         snprintf(key, sizeof(key), "setting/%llu", (unsigned long long)s->version);
         if (is_pair(s)) {
             events_add(c->self->events, "MQ-EVENT-FAILOVER", EVENT_BLUE, "", key, "%s", s->reason);
+        } else if (strncmp(s->key, "queue.", strlen("queue.")) == 0) {
+            events_add(c->self->events, "MQ-EVENT-QUEUE", EVENT_BLUE, s->key, key, "%s", s->reason);
         } else {
             events_add(c->self->events, "MQ-EVENT-SETTING", EVENT_BLUE, s->key, key,
                        "%s is %.60s now, by %s: %.100s", s->key, s->value, s->author, s->reason);

@@ -7,6 +7,7 @@
 #ifndef MQ_NODE_CLUSTER_CONFIG_H
 #define MQ_NODE_CLUSTER_CONFIG_H
 
+#include "base/setting_text.h"
 #include "base/settings.h"
 #include "node/config.h"
 #include "node/data/look.h"
@@ -30,7 +31,8 @@ struct cluster_config {
     uint64_t looked_ms;
     uint32_t level;                  /* the cluster's feature level, as far as this node has read */
     struct setting_list user_shards; /* node/data/user_rule.h */
-    struct setting_list copy_to;
+    struct setting_list copy_to, takeovers, alone;
+    char emergency[SETTING_TEXT_MAX];
     uint64_t delay_max_ms, lag_max_ms, interval_min_ms;
     bool paused;
     enum failover_mode mode; /* not known before the first settings are read */
@@ -47,6 +49,8 @@ void cluster_config_tick(struct cluster_config *c, uint64_t now_ms);
  * cluster_config_take() gets the answer, an encoded mq.QueryResult. */
 struct bytes cluster_config_query(uint8_t packed[CLUSTER_CONFIG_QUERY_MAX]);
 void cluster_config_take(struct cluster_config *c, struct bytes result);
+/* Lets `out` point to the items, for a message. Returns their number. */
+size_t cluster_config_items(const struct setting_list *list, char *out[SETTING_LIST_MAX]);
 /* The values on this node of all settings that the cluster does not set. */
 void cluster_config_defaults(const struct cluster_config *c, struct cluster_settings *out);
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "node/data/cluster_config.h"
 #include "node/data/layout.h"
 #include "node/data/shards.h"
@@ -11,6 +12,7 @@
 #include "node/request/request_advance.h"
 #include "node/self.h"
 #include "proto/net/loop.h"
+#include "proto/queue_order.h"
 #include "proto/unpack.h"
 
 #define LOOK_MS 100u
@@ -124,16 +126,13 @@ static void on_written(struct request *r, const struct response *response)
     ((struct arbiter *)r->arg)->writes = false;
 }
 
-/* p: NULL frees the slot. */
-static void write_pair(struct arbiter *a, unsigned slot, const struct pair *p, char *reason)
+static void write_setting(struct arbiter *a, char *key, char *value, char *reason)
 {
     const struct service *s = a->grants.service;
-    char key[PAIR_KEY_SIZE], value[PAIR_VALUE_SIZE];
     Mq__SettingSet set = MQ__SETTING_SET__INIT;
     Mq__Command c = MQ__COMMAND__INIT;
-    pairs_encode(p != NULL ? p : &(struct pair){0}, slot, &s->self->layout->cluster, key, value);
     set.key = key;
-    set.value = p != NULL ? value : set.value;
+    set.value = value;
     set.reason = reason;
     set.expected_version = s->cluster_config->settings->version;
     c.body_case = MQ__COMMAND__BODY_SETTING_SET;
@@ -142,6 +141,33 @@ static void write_pair(struct arbiter *a, unsigned slot, const struct pair *p, c
     if (!submit(a, SHARD_DIRECTORY, &c, on_written, a)) {
         a->writes = false;
     }
+}
+
+/* p: NULL frees the slot. */
+static void write_pair(struct arbiter *a, unsigned slot, const struct pair *p, char *reason)
+{
+    char key[PAIR_KEY_SIZE], value[PAIR_VALUE_SIZE];
+    pairs_encode(p != NULL ? p : &(struct pair){0}, slot, &a->grants.service->self->layout->cluster,
+                 key, value);
+    value[0] = p != NULL ? value[0] : '\0';
+    write_setting(a, key, value, reason);
+}
+
+/* Returns false if the order exists, or the survivor has no shadows. */
+static bool order_replay(struct arbiter *a, const struct pair *p)
+{
+    const struct setting_list *orders = &a->grants.service->cluster_config->takeovers;
+    const struct grants_word *survivor = grants_find(&a->grants, p->stores[1]);
+    char key[] = TAKEOVER_SETTING, value[SETTING_TEXT_MAX], reason[PAIR_WORDS_SIZE];
+    if ((survivor != NULL && !survivor->ask->shadows) ||
+        queue_order_decode(cluster_setting_item(orders, p->stores[0])).number >= p->moved_ms ||
+        !queue_order_put(orders, p->stores[0], TAKES_WAITING, p->moved_ms, value)) {
+        return false;
+    }
+    text_format(reason, sizeof(reason), "%s takes over the queue of %s", p->stores[1],
+                p->stores[0]);
+    write_setting(a, key, value, reason);
+    return true;
 }
 
 static void on_ordered(struct request *r, const struct response *response)
@@ -195,6 +221,9 @@ static void advance(struct arbiter *a, struct pairs *all, unsigned slot)
     gather(a, p, slot, &facts);
     pair_plan(&facts, &plan);
     sentence_init(&s, reason, sizeof(reason));
+    if (p->stage == PAIR_TAKEN && facts.ordered && order_replay(a, p)) {
+        return;
+    }
     if (p->stage == PAIR_UNARMED && (!plan.holds[PAIR_IS_PAIRED] || is_shadowed(all, p))) {
         write_pair(a, slot, NULL, reason);
     } else if (plan.next.stage != p->stage) {
@@ -312,6 +341,8 @@ void arbiter_explain(const struct arbiter *a, struct arbiter_view *room, Mq__Sta
     status->mode = s->cluster_config->mode;
     status->paused = s->cluster_config->paused;
     status->pairs = room->pointers;
+    status->alone = room->alone;
+    status->n_alone = cluster_config_items(&s->cluster_config->alone, room->alone);
     for (unsigned slot = 0; slot < PAIRS_MAX; slot++) {
         if (all.slots[slot].number != 0) {
             room->rows[slot].pair = all.slots[slot];

@@ -2,12 +2,14 @@
  * facts, so that it can explain them. Only the leader of the directory acts:
  *
  *   a new stage   one SettingSet, which the directory refuses if any setting has changed since
- *   TAKEN         one HomeMove for each shard. A shard follows it once, whoever sends it
+ *   TAKEN         one HomeMove for each shard. A shard follows it once, whoever sends it.
+ *                 Then the order for the queue of the lost host (proto/queue_order.h)
  *
  * After any failure the next look finds what is left to do. So the next leader goes on. */
 #ifndef MQ_NODE_FAILOVER_ARBITER_H
 #define MQ_NODE_FAILOVER_ARBITER_H
 
+#include "base/settings.h"
 #include "node/failover/grants.h"
 #include "node/failover/pair_words.h"
 #include "node/failover/pairs.h"
@@ -28,6 +30,7 @@ void arbiter_tick(struct arbiter *a, uint64_t now_ms);
 
 struct arbiter_view {
     Mq__PairView *pointers[PAIRS_MAX];
+    char *alone[SETTING_LIST_MAX];
     struct arbiter_row {
         struct pair pair;
         Mq__PairView view;

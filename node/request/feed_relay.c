@@ -7,6 +7,7 @@
 #include "node/config.h"
 #include "node/data/cluster_config.h"
 #include "node/data/feed_table.h"
+#include "node/data/layout.h"
 #include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/request/request.h"
@@ -21,7 +22,10 @@ static void tell(struct service *s, node_id peer, const struct feed_word *w)
     uint8_t packed[FEED_VIEW_BYTES_MAX];
     Mq__FeedView v = MQ__FEED_VIEW__INIT;
     struct link *l = links_find(s->links, peer);
-    v.status = w->status;
+    const struct layout_node *to = layout_find_node(s->self->layout, peer);
+    Mq__FeedStatus status = *w->status;
+    status.trace = to != NULL && to->role != ROLE_WITNESS ? status.trace : NULL;
+    v.status = &status;
     v.node = (char *)(uintptr_t)w->node;
     v.age_ms = feed_word_age_ms(w, s->self->loop->now_ms);
     v.certificate_expires_ms = w->certificate_expires_ms;
@@ -69,10 +73,15 @@ static void answer(struct request *r, const char *store)
     const struct cluster_config *c = r->service->cluster_config;
     const struct self *self = r->service->self;
     Mq__Revocation replaced[NODES_MAX], *revoked[REVOKED_MAX + NODES_MAX];
+    char *takeovers[SETTING_LIST_MAX];
     Mq__FeedAnswer m = MQ__FEED_ANSWER__INIT;
     m.settings_version = c->settings != NULL ? c->settings->version : 0;
     m.copy_to = (char *)(uintptr_t)cluster_setting_item(&c->copy_to, store);
     m.mode = c->mode;
+    m.takeovers = takeovers;
+    m.n_takeovers = cluster_config_items(&c->takeovers, takeovers);
+    m.alone = (char *)(uintptr_t)cluster_setting_item(&c->alone, store);
+    m.emergency = (char *)(uintptr_t)c->emergency;
     m.revoked = memcpy(revoked, self->revoked->list, sizeof(self->revoked->list));
     m.n_revoked = self->revoked->n;
     for (uint32_t i = 0; i < self->layout->nodes_n; i++) {

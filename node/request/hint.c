@@ -10,6 +10,7 @@
 #include "node/request/forward.h"
 #include "node/request/request_advance.h"
 #include "node/self.h"
+#include "proto/states.h"
 #include "proto/unknown.h"
 #include "proto/unpack.h"
 
@@ -49,14 +50,42 @@ enum status hint_receive(struct service *s, const struct frame *f)
     return OK;
 }
 
+static void broadcast(struct service *s, const Mq__Event *e)
+{
+    uint8_t packed[EVENT_MAX];
+    must(mq__event__get_packed_size(e) <= sizeof(packed));
+    struct bytes event = {packed, mq__event__pack(e, packed)};
+    deliver(s, e, event);
+    for (uint32_t i = 1; i <= NODES_MAX; i++) {
+        struct link *l = links_find(s->links, i);
+        if (l != NULL) {
+            (void)link_send_frame(l, CHANNEL_CONTROL, FRAME_HINT, event, (struct bytes){NULL, 0});
+        }
+    }
+}
+
+void hint_trace(struct request *r, const Mq__AdminTrace *asked)
+{
+    Mq__AdminTrace trace = MQ__ADMIN_TRACE__INIT;
+    Mq__Event e = MQ__EVENT__INIT;
+    if (asked->key[0] == '\0' || strlen(asked->key) > MESSAGE_ID_MAX) {
+        request_refuse(r, STATUS_INVALID, "this is neither a Message-ID nor a queue ID");
+        return;
+    }
+    trace.number = asked->number;
+    trace.key = asked->key;
+    e.body_case = MQ__EVENT__BODY_TRACE;
+    e.trace = &trace;
+    broadcast(r->service, &e);
+    request_finish(r, &(struct response){.outcome = MQ__OUTCOME__OUTCOME_APPLIED});
+}
+
 /* ---- touch ---- */
 
 static void tell(struct request *r, char **stores, size_t stores_n)
 {
-    struct service *s = r->service;
     Mq__Touch *touch = unpack(&mq__touch__descriptor, NULL, r->payload, FIELDS_MAX);
     Mq__Event e = MQ__EVENT__INIT;
-    uint8_t packed[EVENT_MAX];
     if (touch == NULL) {
         request_refuse(r, STATUS_NO_MEMORY, NULL);
         return;
@@ -65,15 +94,7 @@ static void tell(struct request *r, char **stores, size_t stores_n)
     e.touch = touch;
     e.stores = stores;
     e.n_stores = stores_n;
-    must(mq__event__get_packed_size(&e) <= sizeof(packed));
-    struct bytes event = {packed, mq__event__pack(&e, packed)};
-    deliver(s, &e, event);
-    for (uint32_t i = 1; i <= NODES_MAX; i++) {
-        struct link *l = links_find(s->links, i);
-        if (l != NULL) {
-            (void)link_send_frame(l, CHANNEL_CONTROL, FRAME_HINT, event, (struct bytes){NULL, 0});
-        }
-    }
+    broadcast(r->service, &e);
     mq__touch__free_unpacked(touch, NULL);
     struct response a = {.outcome = MQ__OUTCOME__OUTCOME_APPLIED, .status = OK};
     request_finish(r, &a);

@@ -14,6 +14,8 @@
 bool hint_is_for(const Mq__Event *e, const char *store);
 enum status hint_receive(struct service *s, const struct frame *f); /* MALFORMED */
 void hint_touch(struct request *r);
+/* Passes the question on to all feeds. The rights are checked. */
+void hint_trace(struct request *r, const Mq__AdminTrace *asked);
 void hint_subscribe(struct request *r);
 
 #endif

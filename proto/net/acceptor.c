@@ -89,6 +89,12 @@ int acceptor_open_pipe(struct acceptor *a, uv_loop_t *loop, const char *path)
     return rv != 0 ? rv : listen_on(a, loop, uv_pipe_bind(&a->pipe, path));
 }
 
+int acceptor_open_bound(struct acceptor *a, uv_loop_t *loop, int fd)
+{
+    int rv = uv_pipe_init(loop, &a->pipe, 0);
+    return rv != 0 ? rv : listen_on(a, loop, uv_pipe_open(&a->pipe, fd));
+}
+
 void acceptor_close(struct acceptor *a)
 {
     if (a->open) {

@@ -43,6 +43,8 @@ int acceptor_open_tcp(struct acceptor *a, uv_loop_t *loop, const struct sockaddr
 enum status acceptor_open_text(struct acceptor *a, uv_loop_t *loop, const char *listen,
                                struct error *e);
 int acceptor_open_pipe(struct acceptor *a, uv_loop_t *loop, const char *path);
+/* Takes a unix socket that somebody else has bound. Its file stays after the close. */
+int acceptor_open_bound(struct acceptor *a, uv_loop_t *loop, int fd);
 /* Does nothing when it is not open. The memory must stay until the loop has run on. */
 void acceptor_close(struct acceptor *a);
 

@@ -22,10 +22,10 @@ static void event(const struct maillog_entry *e)
     if (!maillog_event(e, &v)) {
         return;
     }
-    must(v.kind <= MAILLOG_REQUEUED);
+    must(v.kind <= MAILLOG_HELD);
     must(v.id[0] != '\0');
     must((v.recipient[0] != '\0') == (v.kind <= MAILLOG_DISCARDED));
-    must((v.successor[0] != '\0') == (v.kind == MAILLOG_REQUEUED || v.kind == MAILLOG_FORWARDED));
+    must(v.successor[0] != '\0' || (v.kind != MAILLOG_REQUEUED && v.kind != MAILLOG_FORWARDED));
     text(v.id, POSTQUEUE_ID_MAX);
     text(v.recipient, POSTQUEUE_ADDRESS_MAX);
     text(v.orig_recipient, POSTQUEUE_ADDRESS_MAX);

@@ -35,7 +35,8 @@ rules() {
         room("mailhost/mailbox", "mailhost/copy")
         room("mailhost/queue", "mailhost/process mailhost/cluster")
         room("mailhost/lease", "mailhost/copy")
-        room("mailhost", "mailhost/mailbox mailhost/queue mailhost/lease")
+        room("mailhost/shadow", "mailhost/mailbox mailhost/queue")
+        room("mailhost", "mailhost/shadow mailhost/lease")
         room("ctl/cli", "proto");             room("ctl/output", "ctl/cli")
         room("ctl/model", "ctl/output");      room("ctl/client", "ctl/model")
         room("ctl/setup", "ctl/client");      room("ctl/cluster", "ctl/setup")
@@ -51,6 +52,7 @@ rules() {
         library("protobuf-c/.*", "^(proto|storage|raft|node|mailhost|ctl)/",
                 "base/ knows no wire format")
         library("xxhash\\.h", "^(storage|raft|node|mailhost)/", "xxhash belongs to the daemons")
+        library("zstd\\.h", "^mailhost/shadow/spool_file\\.c$", "only spool_file.c knows zstd")
         library("ini\\.h", "^(node|mailhost|ctl)/", "inih belongs to the programs")
         library("event2/.*", "^ctl/serve/", "only ctl/serve/ knows libevent")
         library("spf2/.*", "^ctl/watch/dns\\.c$", "only ctl/watch/dns.c knows libspf2")

@@ -23,6 +23,7 @@ from lib.dovecot import PASSWORD, versions
 from lib.front_end import FrontEnd
 from lib.lab import Lab, run
 from lib.ledger import Ledger
+from lib.shadows import wait_until_protected
 from lib.sites import Sites
 from lib.wait import eventually
 
@@ -51,7 +52,8 @@ class Demo:
         heading("1. Beijing and Shanghai run Postfix, Dovecot and Mailquorum, in the mode auto.")
         for site in self.sites:
             site.dovecot.version = versions()[0]
-        self.sites.start(*self.users, format="maildir", postfix=True, mode="auto")
+        self.sites.start(*self.users, format="maildir", postfix=True, mode="auto",
+                         shadow="require")
         for site in self.sites:
             eventually(lambda: self.cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}"))
         self.door = FrontEnd(self.sites)
@@ -60,6 +62,7 @@ class Demo:
         self.wait_until_delivered()
         self.wait_until_copied()
         eventually(self.sites.stage, equals="armed")
+        wait_until_protected(self.cluster)
         eventually(self.faults, equals=set())
         say(f"{len(self.people)} users read and save mail through one address (HAProxy). "
             "Mail arrives at both sites.")
@@ -68,6 +71,7 @@ class Demo:
 
     def beijing_burns(self):
         heading("2. Beijing burns: all its programs get kill -9. No operator types anything.")
+        queued = self.fill_the_queue()
         safe = self.accepted()
         for person in self.people:
             person.starts_work(self.door)
@@ -78,26 +82,38 @@ class Demo:
         last = {(anna.user, id) for id in anna.appends(at=self.beijing, count=3)}
         self.beijing.burn()
         safe |= {(person.client.user, id) for person in self.people
-                 for id in person.client.gets_mail(at=self.shanghai)}
+                 for id in eventually(lambda: person.client.gets_mail(at=self.shanghai))}
         self.wait_until_all_read()
         say(f"Beijing's {len(self.movers)} users read on after {waits(self.movers, fire)}. "
             f"Shanghai's users waited {waits(self.others, fire)}.")
 
         eventually(lambda: "FAILED_OVER" in self.cluster.findings())
+        eventually(lambda: safe & set(self.ledger.lost(self.door)), equals=set())
         eventually(self.shanghai.postfix.queue, equals=[])
         self.stranded = set(eventually(lambda: self.ledger.lost(self.door)))
         assert last <= self.stranded, "Shanghai has mail that Beijing's feed cannot have copied."
-        assert not self.stranded & safe, f"Shanghai has lost mail: {self.stranded & safe}"
         assert not self.shanghai.guard.has_killed(), "Shanghai's guard has stopped Dovecot."
-        say("Senders used the second MX meanwhile, and all their mail is delivered.")
-        say(f"{len(self.stranded)} messages are stranded in Beijing. "
+        say(f"Shanghai has delivered all new mail, and the {queued} messages of Beijing's queue.")
+        say(f"{len(self.stranded)} messages that users saved are stranded. "
             f"The demo stopped the copying just before the last {len(last)}.")
         self.show("status")
         self.detail("status -v", "explain", "report lost-site beijing --limit 5")
 
+    def fill_the_queue(self):
+        def sends():
+            for person in self.movers:
+                person.client.gets_mail(at=self.beijing)
+            return sum(item["queue_name"] == "deferred" for item in self.beijing.postfix.queue())
+
+        self.beijing.postfix.tool("postconf", "defer_transports=lmtp")
+        self.beijing.postfix.tool("postfix", "reload")
+        eventually(sends)
+        return len(self.beijing.postfix.queue())
+
     def beijing_returns(self):
         heading("3. Beijing returns with its disks.")
         began = time.monotonic()
+        self.beijing.postfix.tool("postconf", "defer_transports=")
         self.beijing.come_back()
         eventually(lambda: self.ledger.lost(self.door), equals=[], seconds=200)
         say(f"The stranded messages reached their users by themselves, after {since(began)} s.")
@@ -134,8 +150,12 @@ class Demo:
         assert not (found := self.ledger.reused_numbers()), f"UIDs name two messages: {found}"
         found = set(self.ledger.renumbered()) - self.stranded
         assert not found, f"Mail has new UIDs: {found}"
-        say(f"{len(self.accepted())} messages were accepted: 0 lost, 0 twice, 0 bounced.")
         say("No UID ever named two messages. All but the stranded messages kept their UIDs.")
+        read = {(each.client.user, id) for each in self.people
+                for id in each.client.reads(self.door)}
+        accepted = self.accepted()
+        return (f"{len(accepted)} messages accepted, {len(accepted & read)} delivered, "
+                f"{len(accepted - read)} lost, {len(self.ledger.doubled(self.door))} doubled.")
 
     def hints(self):
         """The servers have a network of their own, so each client must enter it."""
@@ -308,10 +328,11 @@ def main():
         demo.beijing_burns()
         demo.beijing_returns()
         demo.users_go_home()
-        demo.clients_count()
+        count = demo.clients_count()
         crashed = [process.name for process in lab.processes if process.has_crashed()]
         assert not crashed, f"Programs have crashed: {crashed}"
         say(f"The demo took {since(began)} s." + ("" if VERBOSE else " ./demo.sh -v shows more."))
+        say(count)
         if KEEP:
             demo.hints()
             detach()

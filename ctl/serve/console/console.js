@@ -201,7 +201,8 @@ function eventList(events, kind = '') {
 
 // Each node tells of its own connections and elections. The turns of the story matter more.
 function happened({events}) {
-  const turns = events.filter(event => /STATUS|FAILOVER|INCIDENT|DOCTOR|SETTING/.test(event.id));
+  const turns = events.filter(event =>
+    /STATUS|FAILOVER|QUEUE|INCIDENT|DOCTOR|SETTING/.test(event.id));
   const newer = events.filter(event => !['ok', 'blue'].includes(event.severity) &&
     !(event.time <= turns.at(-1)?.time));
   const shown = [...turns, ...newer.slice(-2)].slice(-6).reverse();
@@ -325,8 +326,22 @@ function copies() {
           ' ', each.text)))])])];
 }
 
+let traced = ''; // each search makes all mail hosts read their files, so it waits for Enter
+
+function trace() {
+  return card(`The way of ${traced}`, query('trace', 'id', traced), data => [
+    table(data.steps, [['Time', row => date(row.time)], ['Queue of', row => row.store],
+      ['Queue ID', row => row.id], ['Step', row => row.step],
+      ['Recipient', row => row.recipient, 'text'], ['New ID', row => row.new_id]],
+    'No host has seen this message in the last 7 days.'),
+    data.hosts_missing.length > 0 &&
+      h('p.soft', `Steps may be missing from ${data.hosts_missing.join(' and ')}.`),
+    data.more && h('p.soft', 'There are more steps.')]);
+}
+
 function queues(host) {
   return [
+    traced && trace(),
     card('Queues', 'queues', data => [table(data.queues, [
       ['Host', row => link(row.host, 'queues', row.host)], ['Instance', row => row.instance],
       ['Site', row => row.site], ['Messages', row => count(row.open), 'number'],
@@ -334,8 +349,9 @@ function queues(host) {
       ['On hold', row => count(row.states.hold ?? 0), 'number'],
       ['Size', row => size(row.bytes), 'number'],
       ['Oldest', row => span(value('queue_oldest_seconds', {host: row.host})), 'number'],
+      ['Unprotected', row => count(value('unprotected_messages', {host: row.host})), 'number'],
       ['Counted at', row => date(row.swept)]], 'No feed reports a queue.'),
-    h('p.soft', 'Queued mail is on one host only.')]),
+    dataOf('status') && h('p.soft', `${dataOf('status').accepted_mail.text}.`)]),
     host && card(`The first 100 messages on ${host}`, query('queue', 'host', host), data =>
       table(data.items, [['Queue ID', row => row.id], ['State', row => row.state],
         ['Arrived', row => date(row.arrival)], ['Size', row => size(row.bytes), 'number'],
@@ -415,7 +431,8 @@ const pages = {
   users: [users, user => user ? [query('home', 'user', user), query('mailboxes', 'user', user)]
     : [usersPath()]],
   copies: [copies, () => ['copies', 'feeds', 'explain']],
-  queues: [queues, host => ['queues', ...host ? [query('queue', 'host', host)] : []]],
+  queues: [queues, host => ['queues', ...host ? [query('queue', 'host', host)] : [],
+    ...traced ? [query('trace', 'id', traced)] : []]],
   nodes: [nodes, () => ['members', 'shards', 'operations', 'events']],
   incidents: [incidents, number => ['incident', 'incidents', incidentPath(number)]],
   checks: [checks, () => ['doctor']],
@@ -437,6 +454,7 @@ function draw() {
   document.body.classList.toggle('stale', stale);
   $('cluster').textContent = answers.get('status')?.body.cluster?.name ?? '';
   $('search').hidden = name !== 'users';
+  $('trace').hidden = name !== 'queues';
   for (const tab of document.querySelectorAll('nav a')) {
     tab.ariaCurrent = tab.hash === `#/${name}` ? 'page' : null;
   }
@@ -472,6 +490,11 @@ async function repeat(work, pauseMs) {
 
 let typing;
 $('search').addEventListener('submit', event => event.preventDefault());
+$('trace').addEventListener('submit', event => {
+  event.preventDefault();
+  traced = $('message').value.trim();
+  open();
+});
 $('name').addEventListener('input', () => {
   clearTimeout(typing);
   typing = setTimeout(() => route()[1] ? location.assign('#/users') : open(), TYPING_MS);

@@ -70,6 +70,7 @@ def test_every_claim_and_every_hint_of_the_demo_holds(demo, build, full):
     assert demo.wait(seconds=400) == 0
     story, hints = demo.log().split("\nIt is left running")
     assert len(re.findall(r"\$ clusterctl status\n", story)) == 3
+    assert re.search(r" (\d+) messages accepted, \1 delivered, 0 lost, 0 doubled\.\n$", story)
     assert not full or int(re.search(r"The demo took (\d+) s", story)[1]) <= 180
 
     alias = re.search(r"alias clusterctl=(.*)", hints)[1]

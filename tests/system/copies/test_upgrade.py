@@ -187,7 +187,7 @@ def hosts(lab, monkeypatch):
 def test_the_guide_leads_from_the_replicator_to_dovecot_2_4(hosts, cluster, lab, request):
     mx1, mx2 = hosts
     with lab.machine_network():
-        new = debian13.dovecot_programs()
+        new = debian13.programs()
     mx1.boot(partner="mx2")
     mx2.boot(partner="mx1")
     cluster.create(THREE_NODES, more="[host mx1]\nsite = beijing\n[host mx2]\nsite = shanghai\n")

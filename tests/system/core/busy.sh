@@ -136,6 +136,10 @@ queue list
 queue show mx1 4jYkWb5N1Bz1Sx42
 queue assign mx1 mail
 queue forget mx1 mx1 --confirm mx1 --reason proof
+queue takeover mx1 --plan
+trace 4jYkWb5N1Bz1Sx42
+emergency on --for 1h
+emergency off
 dict get filled 00000000000000000000000000000007 --user anna
 dict set prefs colour blue --user anna
 dict set prefs number 7 --user anna

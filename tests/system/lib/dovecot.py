@@ -68,7 +68,7 @@ class Dovecot(Process):
     def program(self, name):
         if self.version != versions()[0]:
             with self.lab.machine_network():
-                return debian13.dovecot_programs() / name
+                return debian13.programs() / name
         return Path("/usr/sbin" if name == "dovecot" else "/usr/bin") / name
 
     def add_user(self, user):

@@ -59,9 +59,11 @@ class Feed(Process):
 
     def _write_config(self):
         nodes = [f"{node.name}@127.0.0.1:{node.port}" for node in self.cluster.nodes_at(self.site)]
-        self.config_file.write_text(ini({"feed.nodes": " ".join(nodes) or "none@127.0.0.1:1",
-                                         "dovecot.doveadm": self.dovecot.program("doveadm"),
-                                         **self.settings}))
+        fresh = self.config_file.with_suffix(".new")  # `mailfeed wait` may read it meanwhile
+        fresh.write_text(ini({"feed.nodes": " ".join(nodes) or "none@127.0.0.1:1",
+                              "dovecot.doveadm": self.dovecot.program("doveadm"),
+                              **self.settings}))
+        fresh.rename(self.config_file)
 
     def crash(self):
         """Sends kill -9 to the feed alone. Its helper must notice that by itself."""

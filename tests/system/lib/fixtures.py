@@ -20,7 +20,9 @@ from lib.sites import Sites
 @pytest.fixture
 def lab(request, build, full, seed, machine_network):
     """The small size runs with sanitizers. Each test draws its own choices from the seed."""
-    lab = Lab(build.release if full else build.asan, f"{seed} {request.node.name}", machine_network)
+    plain = full or request.node.get_closest_marker("unsanitized")
+    lab = Lab(build.release if plain else build.asan, f"{seed} {request.node.name}",
+              machine_network)
     if not full:  # else the idle sweeps of four labs take half of the machine
         lab.sweep_interval = "4s"
     failed_before = request.session.testsfailed

@@ -1,7 +1,7 @@
 """The mailguard of a mail host, and the cgroup that it fences. It needs root.
 
 A shell loop stands for systemd: it asks `mailguard check`, starts Dovecot in the cgroup, and after
-Dovecot's end waits until somebody starts it again.
+Dovecot's end waits until somebody starts it again. With shadows it does the same for Postfix.
 """
 import contextlib
 import os
@@ -16,7 +16,7 @@ INIT = """
 cgroup=$1 directory=$2 check=$3; shift 3
 while :; do
     rm -f "$directory/run/master.pid"
-    $check && sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$cgroup" "$@"
+    eval "$check" && sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$cgroup" "$@"
     read -r _ <"$directory/start"
 done"""
 
@@ -50,7 +50,21 @@ class Guard(Process):
         self.site, self.cgroup = site, None
         self._command = [self.lab.build / "bin/mailguard", "--state", site.dovecot.dir / "guard",
                          "--run", site.dovecot.dir / "guard.run"]
+        self._of_postfix = ()
         self._starts = f"echo >{site.dovecot.dir}/start"
+
+    def fence_postfix(self):
+        """Before the start. As in `postfix start`, postsuper repairs the queue first."""
+        postfix, feed = self.site.postfix, self.site.feed
+        cgroup = Cgroup(self.lab, hierarchies()[0])
+        postfix.dir.mkdir()
+        os.mkfifo(postfix.dir / "start")
+        check = (f"{' '.join(map(str, self._command))} check postfix && "
+                 f"{self.lab.build}/bin/mailfeed wait {feed.config_file} && "
+                 f"{{ postsuper -c {postfix.config_dir} || true; }}")
+        postfix.init = ("sh", "-c", INIT, "init", cgroup.path, postfix.dir, check)
+        self._of_postfix = ("--postfix", cgroup.path,
+                            "--start-postfix", f"echo >{postfix.dir}/start")
 
     def start(self):
         dovecot = self.site.dovecot
@@ -60,7 +74,8 @@ class Guard(Process):
             dovecot.init = ("sh", "-c", INIT, "init", self.cgroup.path, dovecot.dir,
                             " ".join(map(str, [*self._command, "check"])))
             self.site.feed.settings["routing.guard"] = dovecot.dir / "guard.run/socket"
-        self.spawn(*self._command, "--user", "daemon", "--start", self._starts, self.cgroup.path)
+        self.spawn(*self._command, "--user", "daemon", "--start", self._starts, *self._of_postfix,
+                   self.cgroup.path)
 
     def ctl(self, line, code=0):
         return run(*self._command, *line.split(), code=code).stdout

@@ -1,10 +1,11 @@
 """A private Postfix that relays to a Dovecot. It uses no file of the system's one, and needs root.
 
-A test may change `settings` (main.cf) before the start.
+A test may change `settings` (main.cf) and `services` (master.cf) before the start.
 """
 import json
 import shutil
 
+from lib import debian13
 from lib.lab import Process, run
 
 QUEUE_DIRECTORIES = ("active bounce corrupt defer deferred flush hold incoming maildrop pid "
@@ -36,6 +37,12 @@ class Postfix(Process):
         super().__init__(lab, f"postfix-{name}")
         self.smtp_port = lab.port()
         self.listeners = [f"127.0.0.1:{self.smtp_port}"]
+        self.services = []
+        self.version = None  # that of this machine
+        self.postqueue = "/usr/sbin/postqueue"
+        self.configure = lambda: None  # for shadows, a Feed runs `mailfeed configure` here
+        self.init = None  # a Guard puts the words here that start Postfix in its cgroup
+        self._files = None
         self.dir = lab.dir / self.name
         self.config_dir = self.dir / "etc"
         self.settings = {
@@ -63,24 +70,42 @@ class Postfix(Process):
             "maximal_backoff_time": "2s",
         }
 
+    def choose_version(self):
+        """The seed draws 3.7 or 3.10, where both can run."""
+        if run("/usr/sbin/postconf", "-dh", "mail_version").stdout.startswith("3.7."):
+            self.version = self.lab.random.choice((None, "3.10"))
+
     def start(self):
         self.config_dir.mkdir(parents=True, exist_ok=True)
         # `postfix check` would make these directories, but it takes seconds.
         for path in (self.dir / "data", *(self.dir / "queue" / name for name in QUEUE_DIRECTORIES)):
             path.mkdir(parents=True, exist_ok=True)
             shutil.chown(path, "postfix", "postdrop")
-        (self.config_dir / "main.cf").write_text(
-            "".join(f"{key} = {value}\n" for key, value in self.settings.items()))
-        (self.config_dir / "master.cf").write_text(
-            "".join(f"{each} inet n - n - 100 smtpd\n" for each in self.listeners) + SERVICES)
+        smtpds = [f"{each} inet n - n - 100 smtpd" for each in self.listeners]
+        files = {"main.cf": "".join(f"{key} = {value}\n" for key, value in self.settings.items()),
+                 "master.cf": "\n".join(smtpds + self.services) + SERVICES}
+        if files != self._files:
+            self._files = files
+            for name, text in files.items():
+                (self.config_dir / name).write_text(text)
+            self.configure()
         # `postfix start` would detach the master, and the lab could not be sure of its pid.
-        daemons = self.tool("postconf", "-h", "daemon_directory").strip()
-        self.spawn(f"{daemons}/master", "-c", self.config_dir)
-        self.wait_for_port(self.smtp_port)
+        master = self.tool("postconf", "-h", "daemon_directory").strip() + "/master"
+        if self.version:
+            print(f"{self.name} starts: {self.version}")
+            with self.lab.machine_network():
+                master = debian13.programs() / "master"
+            self.postqueue = debian13.unprivileged(self.lab, "sbin/postqueue")
+        if self.init:  # it waits for the feed. With -d the master stays in the process group
+            self.spawn(*self.init, master, "-d", "-c", self.config_dir)
+        else:
+            self.spawn(master, "-c", self.config_dir)
+            self.wait_for_port(self.smtp_port)
 
     def tool(self, name, *arguments):
         """Runs postqueue, postsuper or another tool for this Postfix, and returns its output."""
         return run(f"/usr/sbin/{name}", "-c", self.config_dir, *arguments).stdout
 
     def queue(self):
-        return [json.loads(line) for line in self.tool("postqueue", "-j").splitlines()]
+        listing = run(self.postqueue, "-c", self.config_dir, "-j").stdout
+        return [json.loads(line) for line in listing.splitlines()]

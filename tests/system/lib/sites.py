@@ -3,6 +3,7 @@
 Both Dovecots know all users. A user is NAME@beijing.test or NAME@shanghai.test, and the domain
 names the first home. A test may add Singapore as the third site.
 """
+import functools
 import itertools
 import shutil
 from collections import Counter
@@ -79,13 +80,14 @@ class Sites:
         self.shanghai.dovecot.format = FORMATS[(run + seed + seed // 3) % 3]
 
     def start(self, *users, format=None, dovecot=None, feed=None, postfix=False, paired=True,
-              delay_ms=None, nodes=FIVE_NODES, settings=None, mode=None):
+              delay_ms=None, nodes=FIVE_NODES, settings=None, mode=None, shadow=None):
         """Starts both sites. The seed draws the version and the format of each Dovecot.
 
         format    the format of both stores, for a test that touches their files
         dovecot   one more part for Dovecot.config
         feed      more settings for both feeds
         postfix   each site has a Postfix, too
+        shadow    the value of [postfix] shadow
         paired    the feeds copy from the start; otherwise they wait for pair()
         delay_ms  the sites talk through the link, which delays each direction so long
         settings  more settings for all nodes
@@ -104,13 +106,19 @@ class Sites:
         for site, other in ways:
             site.dovecot.format = format or site.dovecot.format
             site.dovecot.config.append(dovecot or "")
+            if mode == "auto" and shadow:
+                site.guard.fence_postfix()
             if mode == "auto":
                 site.guard.start()
             site.dovecot.start(*users)
+            if shadow:
+                site.feed.settings["postfix.shadow"] = shadow
+                site.postfix.configure = functools.partial(site.feed.configure, "--yes")
             if postfix:
-                site.postfix.start()
                 site.feed.settings |= {"postfix.enabled": "yes",
                                        "postfix.config_directories": site.postfix.config_dir}
+                site.postfix.start()
+                site.feed.settings["postfix.postqueue"] = site.postfix.postqueue
             if paired:
                 site.feed.settings["copy.to"] = f"{other.name}@127.0.0.1:{other.copy_port}"
             site.feed.settings |= feed or {}
@@ -121,6 +129,8 @@ class Sites:
             site.feed.start()
         for site in self:  # Dovecot drops its hints until then
             eventually(lambda: site.feed.events("feed.started"))
+            if shadow:
+                site.postfix.wait_for_port(site.postfix.smtp_port)
         if paired and mode in ("manual", "auto"):
             self.set_mode(mode)
 

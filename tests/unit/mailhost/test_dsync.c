@@ -611,7 +611,7 @@ static bool worker_takes(const char *user, size_t user_n, const char *state)
     struct iovec v[] = {{&order, sizeof(order)}, {(void *)state, strlen(state)}};
     struct msghdr m = {.msg_iov = v, .msg_iovlen = 2};
     struct dsync_word word;
-    int worker = helper_send_for_worker(config.helper);
+    int worker = helper_send_for_worker(config.helper, DOVEADM_DSYNC);
     memcpy(order.user, user, user_n);
     CHECK(sendmsg(worker, &m, 0) > 0);
     CHECK(recv(worker, &word, sizeof(word), 0) == sizeof(word));
@@ -726,7 +726,7 @@ static void the_helper_has_a_stated_maximum_of_workers(void)
     int workers[HELPER_WORKERS_MAX];
     begin();
     for (unsigned i = 0; i < HELPER_WORKERS_MAX; i++) {
-        while ((workers[i] = helper_send_for_worker(config.helper)) < 0) {
+        while ((workers[i] = helper_send_for_worker(config.helper, DOVEADM_DSYNC)) < 0) {
             usleep(1000); /* too many questions wait */
         }
     }

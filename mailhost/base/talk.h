@@ -1,7 +1,7 @@
 /* A talk in lines with a mail server or a program, for the trial and the probes. It blocks, each
  * answer for at most TALK_ANSWER_MS. After a failure `line` says why. */
-#ifndef MQ_MAILHOST_TALK_H
-#define MQ_MAILHOST_TALK_H
+#ifndef MQ_MAILHOST_BASE_TALK_H
+#define MQ_MAILHOST_BASE_TALK_H
 
 #include <stdatomic.h>
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-#include "mailhost/talk.h"
+#include "mailhost/base/talk.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -1,0 +1,51 @@
+#include "mailhost/shadow/replay_plan.h"
+
+bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t protected_ms)
+{
+    if (x->side == SIDE_OWN) {
+        return x->size > 0 && (x->flags & SHADOW_GIVEN) != 0 && (order.takes & TAKES_WAITING) != 0;
+    }
+    if (x->size == 0 || x->since_ms > order.number + REPLAY_ORDER_MS) {
+        return false;
+    }
+    if (x->state == SHADOW_VANISHED) {
+        return (order.takes & TAKES_VANISHED) != 0 || (x->flags & SHADOW_ALARMS) != 0;
+    }
+    return (order.takes & TAKES_WAITING) != 0 && x->state != SHADOW_DELETED &&
+           (shadow_waits(x) || x->state_ms + REPLAY_CLOCKS_MS >= protected_ms);
+}
+
+/* A time after the loss proves nothing, because a dying store may go on answering 250. Only without
+ * a user, for whom we could look, there is such a bound. */
+static bool may_be_lost(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
+{
+    return f->lost_ms != 0 && at_ms + REPLAY_CLOCKS_MS >= f->safe_ms &&
+           x->since_ms <= f->lost_ms + (x->side == SIDE_OWN ? 0 : REPLAY_LATE_MS) &&
+           (f->has_user || at_ms <= f->lost_ms + REPLAY_LATE_MS);
+}
+
+static bool is_missing(const struct shadow *x, const struct note *n, const struct replay_facts *f)
+{
+    bool taken = (x->flags & SHADOW_TAKEN) != 0;
+    if (n->outcome == OUTCOME_STORED || n->outcome == OUTCOME_MARKED) {
+        return may_be_lost(x, n->at_ms, f);
+    }
+    if (n->outcome == OUTCOME_BOUNCED) {
+        return taken ? n->at_ms + REPLAY_CLOCKS_MS >= f->safe_ms
+                     : f->has_user && may_be_lost(x, n->at_ms, f);
+    }
+    if (n->outcome > OUTCOME_DEFERRED || x->state == SHADOW_DELETED || f->successor) {
+        return false;
+    }
+    /* Without a note it still waits in a Postfix that lives, or it was delivered. */
+    return taken || (!shadow_waits(x) && may_be_lost(x, x->state_ms, f));
+}
+
+enum replay_step replay_plan(const struct shadow *x, const struct note *n,
+                             const struct replay_facts *f)
+{
+    return !is_missing(x, n, f)                     ? REPLAY_SKIP
+           : f->unsettled                           ? REPLAY_WAIT
+           : f->has_user && n->looks < REPLAY_LOOKS ? REPLAY_LOOK
+                                                    : REPLAY_SEND;
+}

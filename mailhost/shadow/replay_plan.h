@@ -1,0 +1,31 @@
+/* The decisions of a takeover (docs/design/shadows.md). Pure; replay.h carries them out. */
+#ifndef MQ_MAILHOST_SHADOW_REPLAY_PLAN_H
+#define MQ_MAILHOST_SHADOW_REPLAY_PLAN_H
+
+#include "mailhost/shadow/shadow.h"
+#include "proto/queue_order.h"
+
+#define REPLAY_CLOCKS_MS 2000u    /* by which the clocks of a host and a node may differ */
+#define REPLAY_LATE_MS   60000u   /* a dying host may still send shadows for so long */
+#define REPLAY_ORDER_MS  3600000u /* an order takes no mail that is so much younger */
+#define REPLAY_LOOKS     3u       /* that fail, before the mail is replayed without one */
+
+/* Does this order for the partner take over this shadow? It also takes back what the partner had
+ * taken from us. protected_ms: what has ended before is safe, with its bounces. */
+bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t protected_ms);
+
+struct replay_facts {
+    bool successor;   /* the message has gone on under an ID with a shadow */
+    bool has_user;    /* the address is that of a known user */
+    bool unsettled;   /* the mailboxes of this user may still gain old mail */
+    uint64_t lost_ms; /* as in struct spool_user */
+    uint64_t safe_ms;
+};
+
+enum replay_step { REPLAY_SKIP, REPLAY_WAIT, REPLAY_SEND, REPLAY_LOOK };
+
+/* For one recipient of the file. */
+enum replay_step replay_plan(const struct shadow *x, const struct note *n,
+                             const struct replay_facts *f);
+
+#endif

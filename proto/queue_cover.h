@@ -1,0 +1,33 @@
+/* Would the loss of a site cost mail that Postfix has accepted? The answer comes from the last
+ * status of each feed (mq.HostShadows), and from the times in which the record has a host as alone.
+ * `status`, the loss report, the metrics and the doctor all ask here. Pure. */
+#ifndef MQ_PROTO_QUEUE_COVER_H
+#define MQ_PROTO_QUEUE_COVER_H
+
+#include "base/sentence.h"
+#include "proto/api.pb-c.h"
+
+/* From bad to good. */
+enum cover_state {
+    COVER_OFF,     /* no host makes shadows */
+    COVER_UNKNOWN, /* a host has not counted yet, or has delivered mail of which it has no list */
+    COVER_GAPS,    /* some mail is unprotected, or a host accepts mail without a shadow now */
+    COVER_SO_FAR,  /* all mail is protected, but a host would go on accepting when it is cut off */
+    COVER_PROMISED /* no accepted mail would be lost */
+};
+
+struct queue_cover {
+    enum cover_state state;
+    uint64_t unprotected; /* messages, at least */
+    /* Unix time. All mail that was accepted before is protected. 0: that is not known. */
+    uint64_t protected_ms;
+};
+
+/* v: feeds_judge() has seen it. site: the one that is lost; NULL for any one site. */
+struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site);
+/* "No accepted mail would be lost, ...", without the full stop. */
+void queue_cover_text(const struct queue_cover *c, struct sentence *out_s);
+/* For programs: "off", "unknown", "gaps", "so_far" or "promised". */
+const char *queue_cover_name(enum cover_state state);
+
+#endif

@@ -1,0 +1,83 @@
+"""The old host returns. It sends nothing twice, and its stranded mail doubles nothing."""
+import shutil
+
+import pytest
+
+from lib import shadows
+from lib.lab import run
+from lib.shadows import ANNA, LATER
+from lib.wait import eventually
+
+WAYS = ("its disk", "a copy of its disk", "a cut")
+pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+
+
+@pytest.mark.seconds(120, full=200)
+@pytest.mark.parametrize("turn", [0, *(pytest.param(n, marks=pytest.mark.full_only)
+                                       for n in (1, 2))])
+def test_nothing_arrives_twice(sites, beijing, shanghai, cluster, link, ledger, full, seed, turn):
+    way = WAYS[(seed + turn) % len(WAYS)]
+    print(f"Beijing returns from {way}.")
+    outside = shadows.start(sites, ledger, full)
+    anna = ledger.client(ANNA)
+    copy_again = shadows.stop_copying(ANNA, to=shanghai)
+    for site in sites:
+        anna.gets_mail(at=site, count=3)
+    appended = anna.appends(at=beijing)
+    outside.gets_mail(LATER, at=beijing, count=20 if full else 5)
+    eventually(lambda: ledger.lost(beijing), equals=[])
+    eventually(lambda: len(beijing.postfix.queue()), equals=len(outside.accepted))
+
+    link.silence("mail-beijing>*")
+    count = 50 if full else 5
+    unprotected = eventually(lambda: outside.gets_mail(LATER, at=beijing))
+    unprotected += outside.gets_mail(LATER, at=beijing, count=count - 1)
+    eventually(lambda: shadows.said_by(beijing)["unprotected"], equals=count)
+    if way == "a cut":
+        for routes in ("*bj*", "*mail-beijing*"):
+            link.silence(routes)
+        eventually(beijing.guard.has_killed)
+    else:
+        beijing.burn()
+    copy_again()
+    eventually(lambda: ledger.lost(shanghai), equals=[(ANNA, *appended)], seconds=200)
+    outside.opens()
+    eventually(outside.lost, equals=sorted(unprotected))
+    shadows.wait_until_replayed(shanghai)
+
+    link.heal()
+    if way == "a copy of its disk":  # the files get other inodes
+        queue = beijing.postfix.dir / "queue"
+        queue.rename(f"{queue}.burnt")
+        run("cp", "-a", f"{queue}.burnt", queue)
+        shutil.rmtree(f"{queue}.burnt")
+    if way != "a cut":
+        beijing.come_back()
+    eventually(outside.lost, equals=[], seconds=200)
+    eventually(lambda: ledger.lost(shanghai), equals=[], seconds=200)
+    sites.wait_until_equal(ANNA)
+    eventually(beijing.postfix.queue, equals=[])
+    assert outside.doubled() == ledger.doubled(shanghai) == []
+    shadows.wait_until_protected(cluster)
+    assert "MQ-SHADOW-VANISHED" not in cluster.findings()
+
+
+@pytest.mark.seconds(45)
+def test_it_keeps_what_the_partner_has_not_replayed(sites, beijing, shanghai, cluster, ledger,
+                                                    full):
+    outside = shadows.start(sites, ledger, full, mode="manual")
+    outside.gets_mail(LATER, at=beijing, count=3)
+    for site in sites:
+        site.postfix.kill()
+    eventually(lambda: "will replay the mail that waits" in
+               cluster.screen("queue takeover mail-beijing --plan"))
+    cluster.change("queue takeover mail-beijing", confirm="mail-beijing")
+    eventually(lambda: beijing.feed.events("shadow.cleared"))
+    beijing.postfix.start()
+    assert beijing.postfix.queue() == []
+
+    shanghai.feed.crash()
+    outside.opens()
+    eventually(lambda: cluster.ask("feed show mail-shanghai")["feeds"][0]["age_seconds"] > 5)
+    cluster.change("queue takeover mail-shanghai", confirm="mail-shanghai")
+    eventually(outside.lost, equals=[])
