@@ -172,8 +172,9 @@ def test_a_lost_relay_counts_until_its_queue_is_forgotten(cluster, beijing, shan
     cluster.start(THREE_NODES)
     relays = [Relay(beijing, "stays"), Relay(beijing, "retires"), Relay(shanghai, "burns")]
     for relay in relays:
-        relay.start(smtp_address="127.0.0.1")
+        # A feed that runs would take the shard of its own site first.
         eventually(lambda: cluster.ctl(f"queue assign {relay.name} mail-beijing"))
+        relay.start(smtp_address="127.0.0.1")
     finds(cluster, {"feeds", "smtp", "queues"}, "ok")
     eventually(lambda: len(cluster.ask("queue list")["queues"]), equals=3)
     cluster.lab.burn([relays[2], *cluster.nodes.values()])
