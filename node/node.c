@@ -43,9 +43,8 @@ static void on_shard_changed(void *arg, struct shard *s)
 static void on_applied(void *arg, struct shard *s, uint64_t index)
 {
     struct node *n = arg;
-    (void)index;
     if (shard_get_id(s) == SHARD_DIRECTORY) {
-        cluster_config_applied(&n->cluster_config);
+        cluster_config_applied(&n->cluster_config, index);
         n->layout_watch.current = false;
     }
 }

@@ -148,11 +148,9 @@ static void start(struct request *r, const Mq__Admin *a)
             steward_revoke(r, a->revoke);
             break;
         case MQ__ADMIN__BODY_HOST_LEASE:
-            r->queries = true;
-            grants_ask(&r->service->admin->arbiter.grants, r, a->host_lease);
-            break;
         case MQ__ADMIN__BODY_ALONE:
-            config_alone_start(r, a->alone);
+            r->queries = a->body_case == MQ__ADMIN__BODY_HOST_LEASE;
+            grants_ask(&r->service->admin->arbiter.grants, r, a);
             break;
         case MQ__ADMIN__BODY_TRACE:
             r->queries = true;

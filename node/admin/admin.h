@@ -32,6 +32,5 @@ void verify_start(struct request *r, const Mq__AdminVerify *a);
 /* config_admin.c */
 void config_view_start(struct request *r);
 void config_set_start(struct request *r, const Mq__AdminConfigSet *a);
-void config_alone_start(struct request *r, const Mq__AdminAlone *a);
 
 #endif

@@ -1,15 +1,12 @@
 /* AdminConfig: every setting with its value in the file, in the cluster and in force.
- * AdminConfigSet: a setting of the cluster is checked here, then the directory keeps it.
- * AdminAlone: a mail host changes its own item of one setting. */
+ * AdminConfigSet: a setting of the cluster is checked here, then the directory keeps it. */
 #include "node/admin/admin.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/cluster_settings.h"
-#include "base/hash.h"
 #include "base/setting_text.h"
 #include "base/text.h"
 #include "node/data/user_rule.h"
@@ -23,7 +20,6 @@
 #include "node/self.h"
 #include "proto/level.h"
 #include "proto/net/loop.h"
-#include "proto/queue_order.h"
 
 /* ---- config get ---- */
 
@@ -217,11 +213,16 @@ static enum status check(struct service *service, const Mq__AdminConfigSet *a, s
     return status == OK && row->rises ? check_level(admin, s.feature_level, e) : status;
 }
 
-static void submit(struct request *r, const Mq__AdminConfigSet *a)
+void config_set_start(struct request *r, const Mq__AdminConfigSet *a)
 {
     Mq__Command command = MQ__COMMAND__INIT;
     Mq__SettingSet set = MQ__SETTING_SET__INIT;
+    struct error e = {0};
     uint8_t packed[2 * SETTING_TEXT_MAX];
+    if (check(r->service, a, &e) != OK) {
+        request_refuse(r, e.status, e.text);
+        return;
+    }
     set.key = a->key;
     set.value = a->value;
     set.reason = a->reason;
@@ -241,52 +242,4 @@ static void submit(struct request *r, const Mq__AdminConfigSet *a)
     }
     own->asker.identity = r->asker.identity;
     request_advance(own);
-}
-
-void config_set_start(struct request *r, const Mq__AdminConfigSet *a)
-{
-    struct error e = {0};
-    if (check(r->service, a, &e) != OK) {
-        request_refuse(r, e.status, e.text);
-    } else {
-        submit(r, a);
-    }
-}
-
-/* ---- a host that is alone ---- */
-
-#define ALONE_REST_MS 2000u
-
-/* A begin is written also if the record has it, so that no earlier end can apply later. Each write
- * makes the plans of others stale, so a host must rest between two of them. */
-void config_alone_start(struct request *r, const Mq__AdminAlone *a)
-{
-    const struct cluster_config *c = r->service->cluster_config;
-    char key[] = ALONE_SETTING, value[SETTING_TEXT_MAX], reason[200];
-    Mq__AdminConfigSet set = MQ__ADMIN_CONFIG_SET__INIT;
-    uint64_t now_ms = clock_wall_ms(&clock_system);
-    uint64_t *last_ms =
-        &r->service->admin
-             ->alone_ms[hash_bytes(HASH_START, a->store, strlen(a->store)) % FEEDS_MAX];
-    struct alone_time t = alone_time_decode(cluster_setting_item(&c->alone, a->store));
-    if (c->settings == NULL || (a->ends && a->settings_version != c->settings->version) ||
-        (a->ends ? !alone_time_lasts(t) || now_ms - t.since_ms < ALONE_REST_MS
-                 : alone_time_lasts(t) && now_ms - *last_ms < ALONE_REST_MS)) {
-        request_refuse(r, STATUS_PLAN_STALE, NULL);
-        return;
-    }
-    *last_ms = now_ms;
-    t = (struct alone_time){alone_time_lasts(t) ? t.since_ms : now_ms, a->ends ? now_ms : 0};
-    text_format(reason, sizeof(reason), "the host of store %s %s", a->store,
-                a->ends ? "has a second shadow of all its mail again"
-                        : "is alone, and accepts mail without a second shadow");
-    set.key = key;
-    set.value = value;
-    set.reason = reason;
-    set.expected_version = c->settings->version;
-    if (alone_time_put(&c->alone, a->store, t, value)) {
-        submit(r, &set);
-    } else {
-        request_refuse(r, STATUS_TOO_BIG, NULL);
-    }
 }

@@ -34,7 +34,9 @@ struct status_task {
     struct request *request;
     struct asked asked;
     struct shard_read read;
-    uint64_t asked_ms;
+    uint64_t asked_ms, took_ms;
+    struct task task; /* waits for the settings */
+    uint64_t applied; /* by the directory, when the read ended */
 };
 
 struct shard_row {
@@ -352,15 +354,47 @@ static void answer(struct request *r, const struct asked *asked, bool quorum, ui
     build_free(b);
 }
 
+static void end_task(struct status_task *t, bool quorum)
+{
+    answer(t->request, &t->asked, quorum, t->took_ms);
+    free(t);
+}
+
+static void wait_for_settings(struct task *task, uint64_t now_ms)
+{
+    struct status_task *t = container_of(task, struct status_task, task);
+    const struct admin *admin = t->request->service->admin;
+    bool taken = admin->cluster_config->taken >= t->applied;
+    if (taken || now_ms >= t->read.deadline_ms || admin->self->draining) {
+        list_remove(&task->link);
+        end_task(t, taken);
+    }
+}
+
+static bool has_shadows(const struct feed_table *feeds)
+{
+    for (const struct feed_word *w = feeds->words; w < feeds->words + feeds->n; w++) {
+        if (w->status->shadows != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only the settings say that a silent host has accepted mail alone. A node that has just caught up
+ * would promise too much with those that it has in force. */
 static void on_read(struct shard_read *q)
 {
     struct status_task *t = container_of(q, struct status_task, read);
-    struct request *r = t->request;
-    uint64_t took = r->service->self->loop->now_ms - t->asked_ms;
-    struct asked asked = t->asked;
-    bool quorum = q->status == OK;
-    free(t);
-    answer(r, &asked, quorum, took);
+    struct admin *admin = t->request->service->admin;
+    t->took_ms = admin->self->loop->now_ms - t->asked_ms;
+    t->applied = admin->cluster_config->applied;
+    if (q->status == OK && admin->cluster_config->taken < t->applied && has_shadows(admin->feeds)) {
+        t->task.tick = wait_for_settings;
+        list_push_back(&admin->tasks, &t->task.link);
+    } else {
+        end_task(t, q->status == OK);
+    }
 }
 
 void status_view_start(struct request *r, const Mq__AdminStatus *a)

@@ -29,8 +29,7 @@ struct admin {
     struct arbiter arbiter;
     const struct incident *incident; /* the newest one, from the journal; NULL: not read yet */
     struct forecaster forecaster;
-    uint64_t alone_ms[FEEDS_MAX]; /* of the last AdminAlone, by a hash of the store */
-    struct list tasks;            /* struct task, link */
+    struct list tasks; /* struct task, link */
 };
 
 /* Waits for time. Embedded in a task that does not end at once. */

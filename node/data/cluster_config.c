@@ -38,9 +38,10 @@ void cluster_config_deinit(struct cluster_config *c)
     }
 }
 
-void cluster_config_applied(struct cluster_config *c)
+void cluster_config_applied(struct cluster_config *c, uint64_t index)
 {
     c->dirty = true;
+    c->applied = index;
 }
 
 size_t cluster_config_items(const struct setting_list *list, char *out[SETTING_LIST_MAX])
@@ -179,6 +180,7 @@ static void look_done(struct job *j)
     struct cluster_config *c = container_of(j, struct cluster_config, look.job);
     c->querying = false;
     if (c->look.status == OK) {
+        c->taken = c->looks_at;
         cluster_config_take(c, (struct bytes){c->look.result.data, c->look.result.size});
     } else {
         c->dirty = true; /* a snapshot replaces the state just now: look again */
@@ -195,6 +197,7 @@ void cluster_config_tick(struct cluster_config *c, uint64_t now_ms)
     c->dirty = false;
     c->querying = true;
     c->looked_ms = now_ms;
+    c->looks_at = c->applied;
     c->look.replica = directory->replica;
     c->look.query = cluster_config_query(c->query);
     look_start(&c->look, c->self->loop, LANE_READ, look_done);

@@ -29,6 +29,9 @@ struct cluster_config {
     uint8_t query[CLUSTER_CONFIG_QUERY_MAX];
     bool dirty, querying;
     uint64_t looked_ms;
+    /* Indexes of the directory: it has applied so far, the look under way began there, and the
+     * settings in force are at least so new. */
+    uint64_t applied, looks_at, taken;
     uint32_t level;                  /* the cluster's feature level, as far as this node has read */
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to, takeovers, alone;
@@ -43,7 +46,7 @@ struct cluster_config {
 void cluster_config_init(struct cluster_config *c, struct self *self, const struct shards *shards);
 void cluster_config_deinit(struct cluster_config *c);
 /* The directory has applied something. */
-void cluster_config_applied(struct cluster_config *c);
+void cluster_config_applied(struct cluster_config *c, uint64_t index);
 void cluster_config_tick(struct cluster_config *c, uint64_t now_ms);
 /* A query for the newest settings, for a reader who can't wait until this node has applied them.
  * cluster_config_take() gets the answer, an encoded mq.QueryResult. */

@@ -13,7 +13,6 @@
 #include "node/self.h"
 #include "proto/net/loop.h"
 #include "proto/queue_order.h"
-#include "proto/unpack.h"
 
 #define LOOK_MS 100u
 
@@ -104,22 +103,6 @@ static void gather(const struct arbiter *a, const struct pair *p, unsigned slot,
 
 /* ---- the leader ---- */
 
-/* false: nothing was sent, and done() does not come. */
-static bool submit(struct arbiter *a, shard_id shard, const Mq__Command *c,
-                   void (*done)(struct request *r, const struct response *response), void *arg)
-{
-    struct block *b = pack_block(&c->base);
-    struct request *r = b == NULL ? NULL
-                                  : request_new_own(a->grants.service, MQ__OP__OP_SUBMIT, shard,
-                                                    (struct bytes){b->data, b->size},
-                                                    a->looked_ms + REQUEST_DEADLINE_MS, done, arg);
-    block_unref(b);
-    if (r != NULL) {
-        request_advance(r);
-    }
-    return r != NULL;
-}
-
 static void on_written(struct request *r, const struct response *response)
 {
     (void)response;
@@ -128,7 +111,7 @@ static void on_written(struct request *r, const struct response *response)
 
 static void write_setting(struct arbiter *a, char *key, char *value, char *reason)
 {
-    const struct service *s = a->grants.service;
+    struct service *s = a->grants.service;
     Mq__SettingSet set = MQ__SETTING_SET__INIT;
     Mq__Command c = MQ__COMMAND__INIT;
     set.key = key;
@@ -138,7 +121,7 @@ static void write_setting(struct arbiter *a, char *key, char *value, char *reaso
     c.body_case = MQ__COMMAND__BODY_SETTING_SET;
     c.setting_set = &set;
     a->writes = true;
-    if (!submit(a, SHARD_DIRECTORY, &c, on_written, a)) {
+    if (!request_submit(s, SHARD_DIRECTORY, &c, on_written, a)) {
         a->writes = false;
     }
 }
@@ -197,7 +180,7 @@ static void order_moves(struct arbiter *a, unsigned slot, struct pair *p)
         struct arbiter_order *o = &a->orders[slot][shard];
         if (shard != SHARD_DIRECTORY && o->asked == 0 && o->done != p->number) {
             o->asked = p->number;
-            if (!submit(a, shard, &c, on_ordered, o)) {
+            if (!request_submit(a->grants.service, shard, &c, on_ordered, o)) {
                 o->asked = 0;
             }
         }

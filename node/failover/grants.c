@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/random.h"
+#include "base/text.h"
 #include "node/data/cluster_config.h"
 #include "node/data/layout.h"
 #include "node/data/shards.h"
@@ -14,10 +16,12 @@
 #include "node/request/request_advance.h"
 #include "node/self.h"
 #include "proto/net/loop.h"
+#include "proto/queue_order.h"
 #include "proto/seal.h"
 #include "proto/unpack.h"
 
 #define GRANT_BYTES_MAX 1024u
+#define ALONE_REST_MS   2000u
 
 static void take_question(struct grants *g, node_id from, const Mq__HostGrant *m);
 static void take_answer(struct grants *g, const Mq__HostGrant *m);
@@ -72,15 +76,16 @@ enum status grants_receive(struct grants *g, node_id from, const struct frame *f
     uint8_t tag[SEAL_TAG_BYTES];
     Mq__HostGrant *m = unpack(&mq__host_grant__descriptor, NULL, f->payload, FIELDS_MAX);
     bool valid = m != NULL && f->header.size == sizeof(tag);
+    bool asks = valid && (m->ask != NULL || m->alone != NULL);
     if (valid && self->me->role == ROLE_WITNESS) {
-        node_id to = m->ask != NULL ? shards_leader(g->service->shards, SHARD_DIRECTORY) : m->asker;
+        node_id to = asks ? shards_leader(g->service->shards, SHARD_DIRECTORY) : m->asker;
         if (!is_witness(self, from) && to != from) {
             send_frame(g, to, f->header, f->payload);
         }
     } else if (valid && sign(self, f->payload, tag) && seal_tag_equal(tag, f->header.data)) {
-        if (m->ask != NULL) {
+        if (asks) {
             take_question(g, from, m);
-        } else if (m->lease != NULL) {
+        } else {
             take_answer(g, m);
         }
     }
@@ -90,26 +95,30 @@ enum status grants_receive(struct grants *g, node_id from, const struct frame *f
 
 /* ---- the node that a feed has asked ---- */
 
-void grants_ask(struct grants *g, struct request *r, const Mq__HostLeaseAsk *ask)
+void grants_ask(struct grants *g, struct request *r, const Mq__Admin *question)
 {
     const struct self *self = g->service->self;
     struct grants_asked *a = g->asked;
+    bool alone = question->body_case == MQ__ADMIN__BODY_ALONE;
+    const char *store = alone ? question->alone->store : question->host_lease->store;
     unsigned own = 0;
     for (struct grants_asked *x = g->asked; x < g->asked + GRANTS_ASKED_MAX; x++) {
-        own += x->request != NULL && strcmp(x->request->asker.identity.store, ask->store) == 0;
+        own += x->request != NULL && x->alone == alone &&
+               strcmp(x->request->asker.identity.store, store) == 0;
         a = x->request == NULL ? x : a;
     }
-    if (a->request != NULL || own >= GRANTS_ASKED_MAX / FEEDS_MAX) {
+    if (a->request != NULL || own >= GRANTS_ASKED_MAX / FEEDS_MAX / 2) {
         request_refuse(r, STATUS_OVERLOAD, NULL);
         return;
     }
-    *a = (struct grants_asked){r, random_u64(self->random)};
+    *a = (struct grants_asked){r, random_u64(self->random), alone};
     Mq__HostGrant m = MQ__HOST_GRANT__INIT;
     m.nonce = a->nonce;
     m.asker = self->me->node;
     uint64_t wall_ms = clock_wall_ms(&clock_system);
     m.sequence = g->sequence = wall_ms > g->sequence ? wall_ms : g->sequence + 1;
-    m.ask = (Mq__HostLeaseAsk *)(uintptr_t)ask;
+    m.ask = alone ? NULL : question->host_lease;
+    m.alone = alone ? question->alone : NULL;
     send_grant(g, 0, &m);
     take_question(g, self->me->node, &m);
 }
@@ -122,8 +131,11 @@ static void take_answer(struct grants *g, const Mq__HostGrant *m)
         struct request *r = a->request;
         struct block *b = r != NULL && a->nonce == m->nonce ? pack_block(&result.base) : NULL;
         if (b != NULL) {
+            bool done = a->alone ? m->recorded : m->lease != NULL;
             a->request = NULL;
-            request_finish(r, &(struct response){.outcome = MQ__OUTCOME__OUTCOME_APPLIED,
+            request_finish(r, &(struct response){.outcome = done ? MQ__OUTCOME__OUTCOME_APPLIED
+                                                                 : MQ__OUTCOME__OUTCOME_UNKNOWN,
+                                                 .status = done ? OK : STATUS_UNKNOWN_OUTCOME,
                                                  .payload = {b->data, b->size}});
             block_unref(b);
         }
@@ -224,6 +236,81 @@ static void on_read(struct request *r, const struct response *a)
     q->grants = NULL;
 }
 
+static void start_read(struct grants_read *q, const char *store)
+{
+    struct service *service = q->grants->service;
+    uint8_t query[CLUSTER_CONFIG_QUERY_MAX];
+    struct request *r =
+        request_new_own(service, MQ__OP__OP_QUERY, SHARD_DIRECTORY, cluster_config_query(query),
+                        service->self->loop->now_ms + HOST_RENEW_MS, on_read, q);
+    snprintf(q->store, sizeof(q->store), "%s", store);
+    if (r != NULL) {
+        request_advance(r);
+    } else {
+        q->grants = NULL;
+    }
+}
+
+/* There is only one write for both ways of a question, so its answer takes all ways. */
+static void answer_alone(struct grants_read *q, bool recorded)
+{
+    Mq__HostGrant m = MQ__HOST_GRANT__INIT;
+    m.nonce = q->nonce;
+    m.asker = q->asker;
+    m.recorded = recorded;
+    send_grant(q->grants, 0, &m);
+    take_answer(q->grants, &m);
+    q->grants = NULL;
+}
+
+static void on_written(struct request *r, const struct response *a)
+{
+    answer_alone(r->arg, a->outcome == MQ__OUTCOME__OUTCOME_APPLIED && a->status == OK);
+}
+
+/* A begin is written also if the record has it, so that no earlier end can apply later. Each write
+ * makes the plans of others stale, so a host must rest between two of them. */
+static bool start_write(struct grants_read *q, const Mq__AdminAlone *a)
+{
+    struct service *service = q->grants->service;
+    const struct cluster_config *c = service->cluster_config;
+    char key[] = ALONE_SETTING, value[SETTING_TEXT_MAX], reason[200];
+    Mq__SettingSet set = MQ__SETTING_SET__INIT;
+    Mq__Command command = MQ__COMMAND__INIT;
+    uint64_t now_ms = clock_wall_ms(&clock_system);
+    uint64_t *last_ms =
+        &q->grants->alone_ms[hash_bytes(HASH_START, a->store, strlen(a->store)) % FEEDS_MAX];
+    struct alone_time t = alone_time_decode(cluster_setting_item(&c->alone, a->store));
+    if (c->settings == NULL || (a->ends && a->settings_version != c->settings->version) ||
+        (a->ends ? !alone_time_lasts(t) || now_ms - t.since_ms < ALONE_REST_MS
+                 : alone_time_lasts(t) && now_ms - *last_ms < ALONE_REST_MS)) {
+        return false;
+    }
+    *last_ms = now_ms;
+    t = (struct alone_time){alone_time_lasts(t) ? t.since_ms : now_ms, a->ends ? now_ms : 0};
+    text_format(reason, sizeof(reason), "the host of store %s %s", a->store,
+                a->ends ? "has a second shadow of all its mail again"
+                        : "is alone, and accepts mail without a second shadow");
+    set.key = key;
+    set.value = value;
+    set.reason = reason;
+    set.expected_version = c->settings->version;
+    command.body_case = MQ__COMMAND__BODY_SETTING_SET;
+    command.setting_set = &set;
+    return alone_time_put(&c->alone, a->store, t, value) &&
+           request_submit(service, SHARD_DIRECTORY, &command, on_written, q);
+}
+
+static bool is_under_way(const struct grants *g, uint64_t nonce)
+{
+    for (const struct grants_read *q = g->reads; q < g->reads + GRANTS_READS_MAX; q++) {
+        if (q->grants != NULL && q->nonce == nonce) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A question may come twice: from its node, and by the witness. Both ways get an answer, because
  * one of them may work in one direction only. */
 static void take_question(struct grants *g, node_id from, const Mq__HostGrant *m)
@@ -231,13 +318,12 @@ static void take_question(struct grants *g, node_id from, const Mq__HostGrant *m
     struct service *service = g->service;
     const struct self *self = service->self;
     struct grants_read *q = g->reads;
-    uint8_t query[CLUSTER_CONFIG_QUERY_MAX];
     bool relayed = from != m->asker;
     if (m->asker > NODES_MAX || (relayed && m->sequence <= g->relayed[m->asker])) {
         return;
     }
     g->relayed[m->asker] = relayed ? m->sequence : g->relayed[m->asker];
-    if (!relayed || m->sequence > g->newest[m->asker]) {
+    if (m->ask != NULL && (!relayed || m->sequence > g->newest[m->asker])) {
         g->newest[m->asker] = m->sequence;
         keep_word(g, m->ask);
     }
@@ -245,16 +331,15 @@ static void take_question(struct grants *g, node_id from, const Mq__HostGrant *m
         q++;
     }
     if (q == g->reads + GRANTS_READS_MAX || !self->bootstrapped || self->draining ||
-        shards_leader(service->shards, SHARD_DIRECTORY) != self->me->node) {
+        shards_leader(service->shards, SHARD_DIRECTORY) != self->me->node ||
+        (m->ask == NULL && is_under_way(g, m->nonce))) {
         return;
     }
-    struct request *r =
-        request_new_own(service, MQ__OP__OP_QUERY, SHARD_DIRECTORY, cluster_config_query(query),
-                        self->loop->now_ms + HOST_RENEW_MS, on_read, q);
-    if (r != NULL) {
-        *q = (struct grants_read){.grants = g, .nonce = m->nonce, .asker = m->asker, .via = from};
-        snprintf(q->store, sizeof(q->store), "%s", m->ask->store);
-        request_advance(r);
+    *q = (struct grants_read){.grants = g, .nonce = m->nonce, .asker = m->asker, .via = from};
+    if (m->ask != NULL) {
+        start_read(q, m->ask->store);
+    } else if (!start_write(q, m->alone)) {
+        answer_alone(q, false);
     }
 }
 

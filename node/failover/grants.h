@@ -3,6 +3,9 @@
  *   a feed asks its node -> FRAME_GRANT to all nodes -> each data node keeps the word
  *   -> the leader of the directory makes a linearizable read -> FRAME_GRANT back -> the feed
  *
+ * A host that begins or ends to accept mail alone asks in the same way, and the leader writes that
+ * into the setting queue.alone (proto/queue_order.h).
+ *
  * The link between the sites may be cut while both hear the witness. So a witness passes each frame
  * on. It cannot forge one, because data nodes sign them with the key of the log. A question that
  * it sends again is dropped.
@@ -14,7 +17,7 @@
 #include "node/data/feed_table.h"
 #include "node/request/request.h"
 
-#define GRANTS_ASKED_MAX 256u /* requests of feeds that wait at this node */
+#define GRANTS_ASKED_MAX 512u /* requests of feeds that wait at this node */
 #define GRANTS_READS_MAX 256u /* of the leader */
 
 struct grants_word {
@@ -32,6 +35,7 @@ struct grants {
     struct grants_asked {
         struct request *request; /* NULL: the slot is free */
         uint64_t nonce;
+        bool alone;
     } asked[GRANTS_ASKED_MAX];
     struct grants_read {
         struct grants *grants; /* NULL: the slot is free */
@@ -39,10 +43,11 @@ struct grants {
         uint64_t nonce;
         node_id asker, via;
     } reads[GRANTS_READS_MAX];
+    uint64_t alone_ms[FEEDS_MAX]; /* of the last write, by a hash of the store */
 };
 
-/* Takes the request of a feed, whose rights are checked. */
-void grants_ask(struct grants *g, struct request *r, const Mq__HostLeaseAsk *ask);
+/* Takes the request of a feed, whose rights are checked. It has `host_lease` or `alone`. */
+void grants_ask(struct grants *g, struct request *r, const Mq__Admin *question);
 /* FRAME_GRANT of a peer. MALFORMED: close the connection. */
 enum status grants_receive(struct grants *g, node_id from, const struct frame *f);
 void grants_tick(struct grants *g, uint64_t now_ms);

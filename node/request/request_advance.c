@@ -11,6 +11,7 @@
 #include "node/request/forward.h"
 #include "node/self.h"
 #include "proto/refusal.h"
+#include "proto/unpack.h"
 
 enum status request_wait_status(enum status of_read)
 {
@@ -144,6 +145,21 @@ void request_advance(struct request *r)
     } else {
         r->service->admin_start(r);
     }
+}
+
+bool request_submit(struct service *s, shard_id shard, const Mq__Command *c,
+                    void (*done)(struct request *r, const struct response *response), void *arg)
+{
+    struct block *b = pack_block(&c->base);
+    struct request *r =
+        b == NULL ? NULL
+                  : request_new_own(s, MQ__OP__OP_SUBMIT, shard, (struct bytes){b->data, b->size},
+                                    s->self->loop->now_ms + REQUEST_DEADLINE_MS, done, arg);
+    block_unref(b);
+    if (r != NULL) {
+        request_advance(r);
+    }
+    return r != NULL;
 }
 
 void requests_resume(struct session *s)

@@ -7,6 +7,9 @@
 
 /* Goes on towards the end, from any stage that waits for nothing. */
 void request_advance(struct request *r);
+/* Submits a command of this node itself. false: no memory, and done() does not come. */
+bool request_submit(struct service *s, shard_id shard, const Mq__Command *c,
+                    void (*done)(struct request *r, const struct response *response), void *arg);
 /* The client has taken its answers. As many of its postponed queries go on as fit. */
 void requests_resume(struct session *s);
 

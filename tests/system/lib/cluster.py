@@ -197,7 +197,7 @@ class Cluster:
     def answer(self, line):
         """Returns the whole JSON answer. It may report a problem, but the command must work."""
         done = self.ctl(f"-o json {line}", code=None)
-        works = (0, EXIT_YELLOW, EXIT_RED) + (EXIT_NO_QUORUM,) * (line == "status")
+        works = (0, EXIT_YELLOW, EXIT_RED) + (EXIT_NO_QUORUM,) * line.startswith("status")
         assert done.returncode in works, f"{line}: {done.stdout}{done.stderr}"
         answer = json.loads(done.stdout)
         assert answer["kind"] != "error", f"{line}: {answer['summary']}"

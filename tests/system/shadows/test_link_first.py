@@ -5,7 +5,7 @@ from datetime import datetime
 import pytest
 
 from lib import shadows
-from lib.shadows import CHEN, LATER
+from lib.shadows import ANNA, CHEN, LATER
 from lib.wait import eventually
 
 pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
@@ -33,6 +33,36 @@ def test_with_require_nothing_is_lost(sites, beijing, shanghai, link, ledger, fu
     eventually(outside.lost, equals=[], seconds=200)
     print(f"Shanghai accepts again after {waited:.1f} s.")
     assert not full or waited <= 5
+
+
+@pytest.mark.seconds(80)
+def test_both_sites_accept_while_the_witness_joins_them(sites, beijing, shanghai, cluster, link,
+                                                        ledger, full):
+    """One site cannot reach the leader of the directory. Nobody promises anything meanwhile."""
+    shadows.start(sites, ledger, full)
+
+    def cut_the_link():
+        for routes in ("bj*>sh*", "sh*>bj*", "mail-*"):
+            link.silence(routes)
+        for user, site in (ANNA, beijing), (CHEN, shanghai):
+            eventually(lambda: ledger.client(user).gets_mail(at=site))
+
+    def cover_at(node):
+        return cluster.ask(f"status --node {node}")["accepted_mail"]["state"]
+
+    cut_the_link()
+    link.cut()
+    link.heal()
+    shadows.wait_until_protected(cluster)
+    sites.wait_until_equal(ANNA, CHEN)
+    eventually(sites.stage, equals="armed")
+
+    cut_the_link()
+    assert {cover_at("bj1"), cover_at("sh1")} <= {"gaps", "unknown"}
+    beijing.burn()
+    assert eventually(lambda: {cover_at("sh1")} - {"unknown"}) == {"gaps"}
+    eventually(lambda: ledger.client(ANNA).logs_in(shanghai))
+    assert "Shadows have all" not in cluster.screen("status")
 
 
 @pytest.mark.seconds(60)
