@@ -67,8 +67,9 @@ def keep_the_rate(sites, ledger, outside, seconds):
             if n == 20 * seconds // 3:
                 sent += [pool.submit(site.dovecot.add_user, newcomer) for site in sites]
             if n == 20 * seconds // 2:
-                sent.append(pool.submit(cluster.ctl, "shard lead directory sh1", None))
-    assert all(future.exception() is None for future in sent)
+                sent.append(pool.submit(cluster.change, "shard lead directory --to sh1",
+                                        confirm="directory"))
+    assert [future.exception() for future in sent if future.exception()] == []
     assert time.monotonic() - began <= seconds + 5
 
 

@@ -1,15 +1,17 @@
 """Beijing burns at a random moment, while clients send at both sites. No accepted mail is lost.
 
 Anna's copy has failed since the start. So her mail is delivered at the fire, and only its shadow
-brings it back: that of Shanghai's own Postfix, too.
+brings it back: that of Shanghai's own Postfix, too. One of her messages still waits for a second
+recipient, so its queue file marks her as done.
 """
+import smtplib
 import time
 
 import pytest
 
 from lib import shadows
-from lib.shadows import ANNA
-from lib.wait import eventually
+from lib.shadows import ANNA, LATER
+from lib.wait import TIMEOUT_SECONDS, eventually
 
 pytestmark = pytest.mark.root
 
@@ -24,6 +26,12 @@ def test_no_accepted_mail_is_lost(sites, beijing, shanghai, cluster, lab, ledger
     for site in sites:
         ledger.client(ANNA).gets_mail(at=site, count=2)
         eventually(site.postfix.queue, equals=[])
+    id, text = ledger.compose(ANNA, 1000)
+    with smtplib.SMTP("127.0.0.1", beijing.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:
+        smtp.sendmail("sender@ledger.test", [ANNA, LATER], text)
+    for accepted in (ledger.client(ANNA).accepted, outside.accepted):
+        accepted.add(id)
+    eventually(lambda: ledger.lost(beijing), equals=[])
     count = lab.random.randrange(900, 1100) if full else lab.random.randrange(40, 60)
     with shadows.senders(sites, ledger, outside, pause_seconds=0 if full else 0.2) as accepted:
         eventually(lambda: len(accepted) >= count, seconds=300)
