@@ -21,7 +21,7 @@ NODE_PORT, COPY_PORT = 7410, 7411
 DOCKERFILE = """FROM mailquorum-base:{release}
 ENV DEBIAN_FRONTEND=noninteractive
 RUN apt-get update -qq && \\
-    apt-get install -y --no-install-recommends systemd-sysv dbus dovecot-imapd dovecot-lmtpd
+    apt-get install -y --no-install-recommends systemd-sysv dbus dovecot-imapd dovecot-lmtpd {more}
 RUN [ {release} != 12 ] || ( \\
     apt-get indextargets --format 'deb $(REPO_URI) $(CODENAME)-backports main' \\
         'Created-By: Packages' 'Codename: bookworm' >/etc/apt/sources.list.d/backports.list && \\
@@ -92,6 +92,16 @@ class Machine:
             "--cap-add", "SYS_ADMIN", "--cap-add", "SYS_PTRACE",
             "--security-opt", "seccomp=unconfined", "--security-opt", "apparmor=unconfined",
             image, "sh", "-c", BOOT)
+        self._wait_for_systemd()
+
+    def burn(self):
+        run("docker", "kill", self.container)
+
+    def come_back(self):
+        run("docker", "start", self.container)
+        self._wait_for_systemd()
+
+    def _wait_for_systemd(self):
         self.pid, self.address = run(
             "docker", "inspect", "-f", "{{.State.Pid}} {{range .NetworkSettings.Networks}}"
             "{{.IPAddress}}{{end}}", self.container).stdout.split()
@@ -135,9 +145,9 @@ class Machines(Cluster):
         self.hosts = [self.beijing, self.shanghai]
         self.all = [*self.hosts, self.witness]
 
-    def start(self, *users):
-        """Returns when the pair is armed in the mode `auto`."""
-        self._build_image()
+    def start(self, *users, packages=""):
+        """Returns when the pair is armed in the mode `auto`. packages: more of them."""
+        self._build_image(packages)
         run("docker", "network", "create", "--internal", self.network)
         files = self.lab.dir / "mail-prod"
         run(self.lab.build / "bin/clusterctl", "init", "--from",
@@ -157,7 +167,7 @@ class Machines(Cluster):
             self.change(f"config set failover.mode {mode}", confirm="failover.mode")
         self.wait_until_armed()
 
-    def _build_image(self):
+    def _build_image(self, more):
         release = platform.freedesktop_os_release()["VERSION_ID"]
         context = self.lab.dir / "image"
         if "MQ_PACKAGES" in os.environ:
@@ -167,7 +177,7 @@ class Machines(Cluster):
             self._run_long("tools/build-deb.sh", context)
         for file in context.glob("*-dbgsym_*"):
             file.unlink()
-        (context / "Dockerfile").write_text(DOCKERFILE.format(release=release))
+        (context / "Dockerfile").write_text(DOCKERFILE.format(release=release, more=more))
         self._run_long("docker/base-image.sh", release)
         self._run_long("docker", "build", "-q", "-t", self.image, context)
 
@@ -183,7 +193,8 @@ class Machines(Cluster):
         hosts = " ".join(f"{each.name}={each.host}@{each.address}" for each in self.hosts)
         machine.sh("cat >>/etc/mailquorum/mailfeed.conf",
                    input=f"[routing]\nhosts = {hosts}\nca = /etc/dovecot/mail-ca.crt\n")
-        machine.sh("""install -d -o 5000 /srv/vmail; chown mailfeed: /etc/mailquorum/host.key
+        machine.sh(f"""install -d -o 5000 /srv/vmail; chown mailfeed: /etc/mailquorum/host.key
+            ! command -v postconf || postconf mailbox_transport=lmtp:inet:{machine.address}:24
             systemctl start dovecot; mailfeed configure --yes; systemctl start mailfeed""")
 
     def ctl(self, line, code=0):

@@ -1,12 +1,14 @@
 """The old host returns. It sends nothing twice, and its stranded mail doubles nothing."""
 import shutil
+import smtplib
 
 import pytest
 
 from lib import shadows
 from lib.lab import run
-from lib.shadows import ANNA, LATER
-from lib.wait import eventually
+from lib.machines import COPY_PORT, NODE_PORT
+from lib.shadows import ANNA, CHEN, LATER
+from lib.wait import TIMEOUT_SECONDS, eventually
 
 WAYS = ("its disk", "a copy of its disk", "a cut")
 pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
@@ -81,3 +83,55 @@ def test_it_keeps_what_the_partner_has_not_replayed(sites, beijing, shanghai, cl
     eventually(lambda: cluster.ask("feed show mail-shanghai")["feeds"][0]["age_seconds"] > 5)
     cluster.change("queue takeover mail-shanghai", confirm="mail-shanghai")
     eventually(outside.lost, equals=[])
+
+
+@pytest.mark.container
+@pytest.mark.full_only
+@pytest.mark.seconds(900)
+def test_the_same_holds_under_systemd(machines, ledger):
+    """Debian's own Postfix, set up as docs/shadows.md says. Only the units stop and start it."""
+    beijing, shanghai = machines.hosts
+    machines.start(ANNA, CHEN, packages="postfix")
+    machines.change("config set failover.interval_min 0s", confirm="failover.interval_min")
+    for host in machines.hosts:
+        host.sh(f"""postconf mynetworks=0.0.0.0/0 defer_transports=smtp smtpd_peername_lookup=no \\
+                'virtual_mailbox_domains=beijing.test shanghai.test' \\
+                virtual_transport=lmtp:inet:{host.address}:24
+            systemctl enable dovecot; systemctl restart postfix
+            printf '[postfix]\\nshadow = require\\n' >>/etc/mailquorum/mailfeed.conf
+            systemctl restart mailfeed; mailfeed configure --yes""")
+
+    def send(to):
+        id, text = ledger.compose(ANNA, 1000)
+        with smtplib.SMTP(beijing.address, 25, "client.test", TIMEOUT_SECONDS) as smtp:
+            smtp.sendmail("sender@ledger.test", to, text)
+        return id
+
+    def waiting(host):
+        return host.sh("postqueue -j").stdout.count(LATER)
+
+    def postfix_runs():
+        return beijing.sh("postfix status", code=None).returncode == 0
+
+    for turn, way in enumerate(("a cut", "its disk"), start=1):
+        shadows.wait_until_protected(machines)
+        machines.wait_until_armed()
+        ledger.client(ANNA).accepted.add(eventually(lambda: send([ANNA, LATER])))
+        if way == "a cut":
+            for other in (shanghai, machines.witness):
+                for port in (NODE_PORT, COPY_PORT):
+                    beijing.cut(other, port, silently=True)
+                    other.cut(beijing, port, silently=True)
+            eventually(postfix_runs, equals=False)
+        else:
+            beijing.burn()
+        eventually(lambda: waiting(shanghai), equals=turn)
+        eventually(lambda: ledger.lost(shanghai), equals=[])
+        if way == "its disk":
+            beijing.come_back()
+        for machine in machines.all:
+            machine.heal()
+        eventually(postfix_runs)
+        assert waiting(beijing) == 0
+        machines.change("failback beijing", confirm="beijing")
+        assert ledger.lost(beijing) == ledger.doubled(beijing) == []

@@ -2,8 +2,10 @@
 import smtplib
 
 import pytest
+from selenium.webdriver import Keys
 
 from lib import shadows
+from lib.console import Browser, Console
 from lib.dovecot import PASSWORD
 from lib.shadows import ANNA, CHEN, LATER, answer_to
 from lib.wait import TIMEOUT_SECONDS, eventually
@@ -67,3 +69,9 @@ def test_a_message_is_followed_and_an_emergency_ends(sites, beijing, shanghai, c
     print(screen)
     assert "mail-beijing has not answered" in screen
     assert steps("unknown@ledger.test") == []
+    if full:
+        browser = Browser(Console(cluster).start())
+        browser.shows("queues")
+        browser.driver.find_element("id", "message").send_keys(f"<{waiting}>", Keys.ENTER)
+        browser.shows("queues", queued["queue_id"], "replayed", "missing from mail-beijing")
+        assert browser.errors() == []
