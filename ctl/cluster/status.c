@@ -514,7 +514,7 @@ static void silent_hosts_show(const Mq__StatusView *v, struct screen *s)
             screen_line(s, "Postfix on %s answers all mail with 451 until its feed runs", f->host);
         } else if (cover.state == COVER_PROMISED) {
             screen_line(s,
-                        "Shadows have all mail that %s has accepted, but no IMAP APPEND or flags",
+                        "Shadows have all mail that %s accepted with require; no APPEND or flags",
                         f->site);
         } else if (cover.protected_ms != 0) {
             screen_line(s, "Shadows have the mail that %s has accepted until %s", f->site,

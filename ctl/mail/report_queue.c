@@ -211,6 +211,11 @@ static void show_cover(struct report *r)
         screen_line(r->s, "mail that Postfix has accepted since %s may be lost",
                     time_format(r->cover.protected_ms, since));
     }
+    if (r->cover.state == COVER_PROMISED) {
+        screen_line(r->s,
+                    "this is not true if somebody has changed [postfix] shadow on a host "
+                    "while it was cut off");
+    }
     screen_line(r->s, "shadows do not cover IMAP APPEND, flags, and mail in maildrop");
 }
 

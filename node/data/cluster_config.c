@@ -6,11 +6,13 @@
 
 #include "base/cluster_settings.h"
 #include "base/log_line.h"
+#include "base/sentence.h"
 #include "base/text.h"
 #include "node/data/shards.h"
 #include "node/events.h"
 #include "proto/net/loop.h"
 #include "node/self.h"
+#include "proto/queue_order.h"
 
 #define LOOK_MS 250u /* a busy directory applies all the time: one look in so long is enough */
 
@@ -106,13 +108,33 @@ static bool is_pair(const Mq__Setting *s)
     return strncmp(s->key, PAIR_SETTING, strlen(PAIR_SETTING)) == 0;
 }
 
+/* A node that catches up sees only the last reason, so each host's time is told by itself. */
+static void tell_alone(const struct cluster_config *c, const struct setting_list *now)
+{
+    for (unsigned i = 0; c->settings != NULL && i < now->n; i++) {
+        char store[SETTING_ITEM_MAX], key[64], since[TIME_TEXT_SIZE];
+        text_format(store, sizeof(store), "%.*s", (int)strcspn(now->items[i], "="), now->items[i]);
+        const char *value = cluster_setting_item(now, store);
+        struct alone_time t = alone_time_decode(value);
+        if (strcmp(value, cluster_setting_item(&c->alone, store)) != 0) {
+            text_format(key, sizeof(key), "alone/%s/%s", value, store);
+            events_add(c->self->events, "MQ-EVENT-QUEUE", EVENT_BLUE, ALONE_SETTING, key,
+                       "the host of store %s %s since %s%s", store,
+                       alone_time_lasts(t) ? "is alone" : "was alone",
+                       time_format(t.since_ms, since),
+                       alone_time_lasts(t) ? ", and accepts mail without a second shadow"
+                                           : ". All its mail has a second shadow again");
+        }
+    }
+}
+
 static void tell(const struct cluster_config *c, const Mq__Settings *now)
 {
     uint64_t before = c->settings != NULL ? c->settings->version : 0;
     for (size_t i = 0; i < now->n_settings; i++) {
         const Mq__Setting *s = now->settings[i];
         char key[64];
-        if (s->version <= before || c->settings == NULL) {
+        if (s->version <= before || c->settings == NULL || strcmp(s->key, ALONE_SETTING) == 0) {
             continue;
         }
         snprintf(key, sizeof(key), "setting/%llu", (unsigned long long)s->version);
@@ -144,6 +166,7 @@ static void take(struct cluster_config *c, Mq__Settings *settings)
             log_warn("event=setting.not_taken text=\"%s\"", c->problem);
         }
     }
+    tell_alone(c, &s.alone);
     put_in_force(c, &s);
     log_info("event=settings.taken version=%llu settings=%zu",
              (unsigned long long)settings->version, settings->n_settings);

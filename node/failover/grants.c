@@ -21,6 +21,7 @@
 #include "proto/unpack.h"
 
 #define GRANT_BYTES_MAX 1024u
+#define CLOCK_BACK_MS   60000u /* a sequence that falls by more shows a clock that was set back */
 #define ALONE_REST_MS   2000u
 
 static void take_question(struct grants *g, node_id from, const Mq__HostGrant *m);
@@ -288,9 +289,8 @@ static bool start_write(struct grants_read *q, const Mq__AdminAlone *a)
     }
     *last_ms = now_ms;
     t = (struct alone_time){alone_time_lasts(t) ? t.since_ms : now_ms, a->ends ? now_ms : 0};
-    text_format(reason, sizeof(reason), "the host of store %s %s", a->store,
-                a->ends ? "has a second shadow of all its mail again"
-                        : "is alone, and accepts mail without a second shadow");
+    text_format(reason, sizeof(reason), "the host of store %s is %s", a->store,
+                a->ends ? "no longer alone" : "alone");
     set.key = key;
     set.value = value;
     set.reason = reason;
@@ -322,7 +322,9 @@ static void take_question(struct grants *g, node_id from, const Mq__HostGrant *m
     if (m->asker > NODES_MAX || (relayed && m->sequence <= g->relayed[m->asker])) {
         return;
     }
-    g->relayed[m->asker] = relayed ? m->sequence : g->relayed[m->asker];
+    if (relayed || m->sequence + CLOCK_BACK_MS < g->relayed[m->asker]) {
+        g->relayed[m->asker] = m->sequence;
+    }
     if (m->ask != NULL && (!relayed || m->sequence > g->newest[m->asker])) {
         g->newest[m->asker] = m->sequence;
         keep_word(g, m->ask);

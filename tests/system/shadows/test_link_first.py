@@ -63,6 +63,8 @@ def test_both_sites_accept_while_the_witness_joins_them(sites, beijing, shanghai
     assert eventually(lambda: {cover_at("sh1")} - {"unknown"}) == {"gaps"}
     eventually(lambda: ledger.client(ANNA).logs_in(shanghai))
     assert "Shadows have all" not in cluster.screen("status")
+    events = cluster.screen("events --node sh1 -o wide")
+    assert [events.count(f"store {site.name} is alone since") for site in sites] == [2, 2]
 
 
 @pytest.mark.seconds(60)
