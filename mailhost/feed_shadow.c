@@ -16,12 +16,18 @@ static enum status take_shadows(struct gate *g, struct connection *c, const stru
     return intake_frame(&s->intake, c, f->payload);
 }
 
-static bool restores(struct replay *r, const char *user)
+static bool is_whole(const struct feed_user *u)
+{
+    return u != NULL && u->clean_ms != 0 && !u->inbox_replaced &&
+           u->copy[COPY_PARTNER].repair.kind == REPAIR_NONE;
+}
+
+/* If the map still kept the user out, Postfix would defer the replay for minutes. */
+static bool takes_mail(struct replay *r, const struct home_user *u, bool restored)
 {
     struct feed *f = container_of(r, struct shadows, replay)->arg;
-    const struct feed_user *u = roster_find(&f->roster, user);
-    return u == NULL || u->clean_ms == 0 || u->inbox_replaced ||
-           u->copy[COPY_PARTNER].repair.kind != REPAIR_NONE;
+    return !u->home.closed && routes_in_force(&f->routes, u) &&
+           (!restored || is_whole(roster_find(&f->roster, u->name)));
 }
 
 /* The other store must not lend what is about to be replayed, or was. */
@@ -51,7 +57,7 @@ enum status feed_shadow_open(struct feed *f, struct error *e)
     s->homes = &f->homes;
     s->problems = &f->problems;
     s->queues = &f->queues;
-    s->replay.restores = restores;
+    s->replay.takes_mail = takes_mail;
     s->arg = f;
     return shadows_open(s, e);
 }

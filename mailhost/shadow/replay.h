@@ -48,8 +48,9 @@ struct replay {
     struct spool *spool;
     struct homes *homes;
     struct door *door;
-    /* Is this store still getting back the user's mail from the copy? */
-    bool (*restores)(struct replay *r, const char *user);
+    /* Can the user get a replay now? restored: this store had lost the user's mail, and must have
+     * got it back from the copy. */
+    bool (*takes_mail)(struct replay *r, const struct home_user *u, bool restored);
 
     uint64_t ordered_ms;     /* loop time; the homes must have been read since then */
     uint64_t announced;      /* the last order whose shadows are all read, and noted as taken */

@@ -38,7 +38,7 @@ enum shadows_verdict { SHADOWS_WAIT, SHADOWS_ACCEPT, SHADOWS_DEFER };
 enum shadows_verdict shadows_verdict(const struct verdict_facts *f);
 
 struct shadows {
-    /* Set by the owner before; borrowed. It also sets replay.restores. */
+    /* Set by the owner before; borrowed. It also sets replay.takes_mail. */
     struct loop *loop;
     const struct feed_config *config;
     struct tls_context *const *tls;

@@ -1,4 +1,5 @@
 """The old host returns. It sends nothing twice, and its stranded mail doubles nothing."""
+import re
 import shutil
 import smtplib
 
@@ -35,6 +36,7 @@ def test_nothing_arrives_twice(sites, beijing, shanghai, cluster, link, ledger, 
     unprotected = eventually(lambda: outside.gets_mail(LATER, at=beijing))
     unprotected += outside.gets_mail(LATER, at=beijing, count=count - 1)
     eventually(lambda: shadows.said_by(beijing)["unprotected"], equals=count)
+    before = len(shanghai.postfix.log())
     if way == "a cut":
         for routes in ("*bj*", "*mail-beijing*"):
             link.silence(routes)
@@ -46,6 +48,8 @@ def test_nothing_arrives_twice(sites, beijing, shanghai, cluster, link, ledger, 
     outside.opens()
     eventually(outside.lost, equals=sorted(unprotected))
     shadows.wait_until_replayed(shanghai)
+    # A real Postfix would try again only after minutes.
+    assert re.findall(f"to=<{ANNA}>.*status=deferred.*", shanghai.postfix.log()[before:]) == []
 
     link.heal()
     if way == "a copy of its disk":  # the files get other inodes
