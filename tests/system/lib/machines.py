@@ -155,7 +155,8 @@ class Machines(Cluster):
         for machine in self.all:
             machine.boot(self.image)
             machine.put(f"{files}/{machine.node}/.", "/etc/mailquorum")
-            machine.sh("chown mailquorum: /etc/mailquorum/*.key; systemctl start mailquorumd")
+            machine.sh("chown mailquorum: /etc/mailquorum/*.key\n"
+                       "systemctl enable --now mailquorumd")
         self.witness.put(f"{files}/operator/.", "/etc/mailquorum")
         self.change("config set users.shard '*@beijing.test=mail-beijing "
                     "*@shanghai.test=mail-shanghai'", confirm="users.shard")
@@ -195,7 +196,8 @@ class Machines(Cluster):
                    input=f"[routing]\nhosts = {hosts}\nca = /etc/dovecot/mail-ca.crt\n")
         machine.sh(f"""install -d -o 5000 /srv/vmail; chown mailfeed: /etc/mailquorum/host.key
             ! command -v postconf || postconf mailbox_transport=lmtp:inet:{machine.address}:24
-            systemctl start dovecot; mailfeed configure --yes; systemctl start mailfeed""")
+            systemctl enable --now dovecot; mailfeed configure --yes
+            systemctl enable --now mailfeed""")
 
     def ctl(self, line, code=0):
         __tracebackhide__ = True

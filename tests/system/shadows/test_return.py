@@ -101,7 +101,7 @@ def test_the_same_holds_under_systemd(machines, ledger):
         host.sh(f"""postconf mynetworks=0.0.0.0/0 defer_transports=smtp smtpd_peername_lookup=no \\
                 'virtual_mailbox_domains=beijing.test shanghai.test' \\
                 virtual_transport=lmtp:inet:{host.address}:24
-            systemctl enable dovecot; systemctl restart postfix
+            systemctl restart postfix
             printf '[postfix]\\nshadow = require\\n' >>/etc/mailquorum/mailfeed.conf
             systemctl restart mailfeed; mailfeed configure --yes""")
 
@@ -138,4 +138,4 @@ def test_the_same_holds_under_systemd(machines, ledger):
         eventually(postfix_runs)
         assert waiting(beijing) == 0
         machines.change("failback beijing", confirm="beijing")
-        assert ledger.lost(beijing) == ledger.doubled(beijing) == []
+        eventually(lambda: ledger.lost(beijing) + ledger.doubled(beijing), equals=[])
