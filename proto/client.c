@@ -183,6 +183,7 @@ void client_tick(struct client *c, uint64_t now_ms)
     {
         struct client_request *r = container_of(n, struct client_request, link);
         if (r->deadline_at_ms <= now_ms) {
+            r->sent = true; /* its bytes stay in the output, so they may still reach the node */
             list_remove(n);
             list_push_back(&due, n);
         } else if (r->deadline_at_ms < c->deadline_min_ms) {

@@ -170,6 +170,19 @@ static void a_request_past_its_deadline_completes_once_and_its_late_answer_is_dr
     CHECK_EQ(patient.done_n, 1);
 }
 
+static void a_write_that_times_out_in_the_output_may_still_be_applied(void)
+{
+    struct client c;
+    struct seen slow;
+    seen_init(&slow, MQ__OP__OP_SUBMIT);
+    slow.r.deadline_ms = 100;
+    start(&c);
+    CHECK_OK(client_submit(&c, 1000, &slow.r));
+    client_tick(&c, 1100);
+    CHECK_EQ(slow.outcome, MQ__OUTCOME__OUTCOME_UNKNOWN);
+    client_deinit(&c);
+}
+
 static void another_cluster_or_version_ends_the_connection_before_a_request_is_sent(void)
 {
     static const struct uuid other = {{9}};
@@ -277,6 +290,7 @@ CHECK_MAIN
     RUN(requests_wait_for_the_hello_and_answers_come_in_any_order);
     RUN(a_lost_connection_leaves_sent_writes_unknown_and_refuses_the_rest);
     RUN(a_request_past_its_deadline_completes_once_and_its_late_answer_is_dropped);
+    RUN(a_write_that_times_out_in_the_output_may_still_be_applied);
     RUN(another_cluster_or_version_ends_the_connection_before_a_request_is_sent);
     RUN(garbage_and_frames_not_for_clients_end_the_connection);
     RUN(the_window_is_full_at_its_limit_and_reopens);
