@@ -81,18 +81,28 @@ static enum status check_op(struct apply *a, const Mq__DictOp *op)
     return OK;
 }
 
+/* The last operation before plan[i] with the same key. NULL: there is none. */
+static const struct planned *find_earlier(const struct planned *plan, size_t i)
+{
+    for (size_t j = i; j-- > 0;) {
+        if (plan[j].key.size == plan[i].key.size &&
+            memcmp(plan[j].key.data, plan[i].key.data, plan[i].key.size) == 0) {
+            return &plan[j];
+        }
+    }
+    return NULL;
+}
+
 /* The value before operation i: from the last earlier operation with the same key, else from the
  * table. False: there is none. */
 static bool value_before(struct apply *a, const struct planned *plan, size_t i,
                          struct bytes *out_value, uint64_t *out_expires_ms)
 {
-    for (size_t j = i; j-- > 0;) {
-        if (plan[j].key.size == plan[i].key.size &&
-            memcmp(plan[j].key.data, plan[i].key.data, plan[i].key.size) == 0) {
-            *out_value = plan[j].value;
-            *out_expires_ms = plan[j].expires_ms;
-            return !plan[j].unset;
-        }
+    const struct planned *earlier = find_earlier(plan, i);
+    if (earlier != NULL) {
+        *out_value = earlier->value;
+        *out_expires_ms = earlier->expires_ms;
+        return !earlier->unset;
     }
     struct bytes stored;
     struct dict_row row;
@@ -176,14 +186,22 @@ void apply_dict_count(struct apply *a, uint64_t taker, uint64_t before, uint64_t
     allowance_change(a, ALLOWANCE_DICT, 0, now, (int64_t)after);
 }
 
-/* The bytes by which the entry grows. */
-static int64_t growth(struct apply *a, const Mq__DictOp *op, const struct planned *p)
+static size_t size_after(const Mq__DictOp *op, const struct planned *p)
+{
+    size_t key = p->hashed ? op->key.len : 0;
+    return p->unset ? 0 : p->key.size + DICT_ROW_HEAD_BYTES + key + p->value.size;
+}
+
+/* The bytes by which the entry grows, at most. A transaction frees a stored entry only once. */
+static int64_t growth(struct apply *a, const Mq__DictOp *op, const struct planned *plan, size_t i)
 {
     struct bytes old;
-    size_t before = rows_get(a->rows, TABLE_DICT, &p->key, &old) ? p->key.size + old.size : 0;
-    size_t key = p->hashed ? op->key.len : 0;
-    size_t after = p->unset ? 0 : p->key.size + DICT_ROW_HEAD_BYTES + key + p->value.size;
-    return (int64_t)after - (int64_t)before;
+    size_t before = 0;
+    if (rows_get(a->rows, TABLE_DICT, &plan[i].key, &old)) {
+        const struct planned *earlier = find_earlier(plan, i);
+        before = earlier != NULL ? size_after(op, earlier) : plan[i].key.size + old.size;
+    }
+    return (int64_t)size_after(op, &plan[i]) - (int64_t)before;
 }
 
 static void write_op(struct apply *a, const Mq__DictOp *op, const struct planned *p)
@@ -256,7 +274,7 @@ enum status apply_dict(struct apply *a, const Mq__DictTransaction *c)
         if (s != OK || a->rows->failed != OK) {
             return s;
         }
-        grows += growth(a, c->ops[i], &plan[i]);
+        grows += growth(a, c->ops[i], plan, i);
     }
     if (grows > 0 && !allowance_has_room(a, ALLOWANCE_DICT, 0, a->rows->system.dict_bytes,
                                          DICT_BYTES_MAX, (uint64_t)grows)) {

@@ -96,6 +96,26 @@ static void leave(struct rig *r, uint64_t *used, uint64_t max, uint64_t left)
     *used = max - left;
 }
 
+/* Unsets the key `old` twice, and sets two new keys. */
+static enum status free_twice(struct rig *r, char *old, char *value)
+{
+    static char space[] = "test", fresh[] = "ab";
+    Mq__DictOp all[4], *ops[4];
+    for (size_t i = 0; i < 4; i++) {
+        ops[i] = &all[i];
+        mq__dict_op__init(ops[i]);
+        all[i].namespace_ = space;
+        all[i].kind = i < 2 ? MQ__DICT_OP__KIND__UNSET : MQ__DICT_OP__KIND__SET;
+        all[i].key = i < 2 ? (ProtobufCBinaryData){strlen(old), (uint8_t *)old}
+                           : (ProtobufCBinaryData){1, (uint8_t *)&fresh[i - 2]};
+        all[i].value = (ProtobufCBinaryData){i < 2 ? 0 : strlen(value), (uint8_t *)value};
+    }
+    RIG_COMMAND(c, DICT, dict, Mq__DictTransaction, MQ__DICT_TRANSACTION__INIT);
+    c_dict.n_ops = 4;
+    c_dict.ops = ops;
+    return rig_run(r, &c);
+}
+
 static void dictionary_of_a_shard(void)
 {
     static char value[DICT_VALUE_BYTES_MAX];
@@ -112,7 +132,8 @@ static void dictionary_of_a_shard(void)
         s = rig_set(&r, "", key, value);
     }
     CHECK_EQ(r.result->refusal, REFUSAL_DICT_FULL);
-    CHECK_EQ(n, 51);                          /* the last one was refused */
+    CHECK_EQ(n, 51); /* the last one was refused */
+    CHECK_EQ(free_twice(&r, (char[]){"k9"}, value), STATUS_FULL);
     CHECK_OK(rig_set(&r, "", "k0", "small")); /* what does not grow is never refused */
     CHECK_OK(rig_set(&r, "", "k0", value));
     r.author = LATER;
