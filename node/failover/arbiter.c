@@ -24,16 +24,17 @@ static bool is_up(struct service *s, node_id node)
     return node == s->self->me->node || (l != NULL && l->up);
 }
 
+/* A suspended node has no vote. A node that joins has none yet, but the quorum counts it soon. */
 static bool survives(struct service *s, const struct grants_word *w)
 {
     const Mq__LayoutShard *directory = layout_shard(s->self->layout->message, SHARD_DIRECTORY);
     unsigned voters = 0, left = 0;
     for (size_t i = 0; w != NULL && i < directory->n_members; i++) {
-        const struct layout_node *n =
-            layout_find_node(s->self->layout, directory->members[i]->node);
-        bool votes = n != NULL && n->role != ROLE_STANDBY;
+        const Mq__LayoutNode *n =
+            layout_node(s->self->layout->message, directory->members[i]->node);
+        bool votes = n != NULL && n->role != ROLE_STANDBY && n->maintenance < MAINTENANCE_SUSPENDED;
         voters += votes;
-        left += votes && strcmp(n->site, w->ask->site) != 0 && is_up(s, n->node);
+        left += votes && !n->joining && strcmp(n->site, w->ask->site) != 0 && is_up(s, n->node);
     }
     return w == NULL || 2 * left > voters;
 }
