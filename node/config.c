@@ -55,7 +55,7 @@ static const struct setting table[] = {
     SETTING_DURATION("raft", "heartbeat", struct config, heartbeat_ms, "50ms", 5, 5000,
                      "time between two messages by which a leader shows that it is there"),
     SETTING_BYTES("raft", "segment_bytes", struct config, segment_bytes, "64MB", 4 * MIB, 256 * MIB,
-                  "size of one log file; a change has no effect on an existing data directory"),
+                  "size of one log file; a node with data does not start after a change"),
     SETTING_BYTES("raft", "cache_bytes", struct config, cache_bytes, "8MB", 256 * KIB, 64 * GIB,
                   "memory for recent log entries"),
     SETTING_BYTES("raft", "log_retain", struct config, log_retain_bytes, "256MB", MIB, TIB,

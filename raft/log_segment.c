@@ -127,11 +127,11 @@ static enum status open_one(struct log *l, uint64_t id, struct error *e)
     s = disk_size(l->options.disk, f, &size);
     if (s == OK && size != l->options.segment_bytes) {
         disk_close(l->options.disk, f);
-        return error_set(
-            e, STATUS_WRONG_FORMAT,
-            "%s: its size is %llu, but every segment of this log has %u bytes: put the old file "
-            "back. If it is lost, this node needs clusterctl member replace",
-            path, (unsigned long long)size, l->options.segment_bytes);
+        return error_set(e, STATUS_WRONG_FORMAT,
+                         "%s: its size is %llu, but every segment of this log has %u bytes ([raft] "
+                         "segment_bytes): put the old setting or "
+                         "file back. If it is lost, this node needs clusterctl member replace",
+                         path, (unsigned long long)size, l->options.segment_bytes);
     }
     if (s != OK || log_segment_add(l, id, f) == NULL) {
         disk_close(l->options.disk, f);

@@ -78,9 +78,10 @@ static void preconditions_of_member(struct plan *p, struct admin *admin, const s
     }
     uint64_t fresh = 2 * admin->self->config->election_timeout_ms;
     bool data = m->role == ROLE_DATA;
-    plan_precondition(
-        p, "data_voter", data && peer != NULL && peer->voter, "%s",
-        data ? "it is a data voter" : "it is a witness or a standby, and never leads");
+    plan_precondition(p, "data_voter", data && peer != NULL && peer->voter, "%s",
+                      data && peer != NULL && !peer->voter ? "it has no vote now"
+                      : data                               ? "it is a data voter"
+                             : "it is a witness or a standby, and never leads");
     bool alive = peer != NULL && peer->contact_known && peer->contact_age_ms <= fresh;
     plan_precondition(
         p, "alive", alive,

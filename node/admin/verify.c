@@ -168,7 +168,7 @@ static void answer(struct verify *v)
     size_t most = (size_t)v->shards_n * MEMBERS_MAX;
     Mq__VerifyRow *rows = calloc(most, sizeof(*rows));
     Mq__VerifyRow **pointers = calloc(most, sizeof(*pointers));
-    bool all = true;
+    bool all = rows != NULL && pointers != NULL;
     for (uint32_t i = 0; rows != NULL && pointers != NULL && i < v->shards_n; i++) {
         judge(&v->shards[i]);
         repair(&v->shards[i]);

@@ -95,7 +95,7 @@ void explain_away(const struct observation *o, const struct observed_shard *s,
     if (s->quiet_ms == AGE_UNKNOWN) {
         sentence_add(out_s, ". The preference is switched off (raft.preference)");
     } else if (s->quiet_ms > 0) {
-        sentence_add(out_s, ". An operator moved the shard here. It may move back in %s",
+        sentence_add(out_s, ". The shard has moved here lately. It may move back in %s",
                      span_format(s->quiet_ms, span));
     } else {
         sentence_add(out_s, ". The shard moves there in a moment");

@@ -71,8 +71,8 @@ static void on_looked(struct job *j)
                shards_find(r->service->shards, SHARD_DIRECTORY) == NULL) {
         r->confirming = false;
         request_wait(r, STATUS_BUSY);
-    } else if (r->look.status == STATUS_CORRUPT) {
-        request_refuse(r, STATUS_CORRUPT, NULL);
+    } else if (r->look.status == STATUS_CORRUPT || r->look.status == STATUS_NO_MEMORY) {
+        request_refuse(r, r->look.status, NULL);
     } else if (!r->confirming) {
         confirm(r);
     } else if (request_is_newcomer(r)) {

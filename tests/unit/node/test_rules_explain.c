@@ -76,7 +76,7 @@ static void a_shard_that_could_go_home_says_why_it_waits(void)
     lead(SHARD_BJ, SH1, 9);
     CHECK(strstr(away(SHARD_BJ), "bj1 yes; bj2 yes. The shard moves there in a moment") != NULL);
     w.shards[SHARD_BJ].quiet_ms = 552000;
-    CHECK(strstr(away(SHARD_BJ), "An operator moved the shard here. It may move back in 9m12s") !=
+    CHECK(strstr(away(SHARD_BJ), "The shard has moved here lately. It may move back in 9m12s") !=
           NULL);
     w.shards[SHARD_BJ].quiet_ms = AGE_UNKNOWN;
     CHECK(strstr(away(SHARD_BJ), "The preference is switched off") != NULL);
