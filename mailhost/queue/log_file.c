@@ -133,6 +133,7 @@ void log_file_again(struct log_file *f, const char *position)
 {
     uint64_t gaps = f->gaps, skipped = f->lines_skipped;
     log_file_close(f);
+    f->gaps = 0;
     if (position[0] != '\0') {
         log_file_open(f, f->path, position);
     }
