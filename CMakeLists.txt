@@ -3,7 +3,12 @@
 # Sources are globbed with CONFIGURE_DEPENDS: a new file in a room needs no edit here, and a room that has no
 # file yet is left out. Nothing here touches the network.
 cmake_minimum_required(VERSION 3.25)
-project(mailquorum VERSION 0.1.0 LANGUAGES C)
+# The version stands only in the first line of debian/changelog. The programs get it from here.
+file(STRINGS debian/changelog release LIMIT_COUNT 1)
+string(REGEX MATCH "[0-9.]+" release "${release}")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS debian/changelog)
+project(mailquorum VERSION ${release} LANGUAGES C)
+file(CONFIGURE OUTPUT gen/base/version.h CONTENT "#define MAILQUORUM_VERSION \"${release}\"\n")
 include(GNUInstallDirs)
 
 # A unit whose condition names a path that is not there does not start, and systemctl calls that a success: better nothing is installed.

@@ -1,11 +1,14 @@
 #include "base/address.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/identity.h"
 
-#define PORT_DIGITS 5u
+#define PORT_DIGITS         5u
+#define HOST_NAME_BYTES_MAX 100u
 
 bool address_split(const char *address, char *out_host, size_t host_size, char *out_port,
                    size_t port_size)
@@ -49,4 +52,19 @@ const char *address_behind_name(const char *text)
     bool valid = at != NULL && at != text && at - text <= NAME_MAX_BYTES &&
                  address_split(at + 1, host, sizeof(host), port, sizeof(port));
     return valid ? at + 1 : NULL;
+}
+
+bool address_is_host_name(const char *text)
+{
+    size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._");
+    return n > 0 && n <= HOST_NAME_BYTES_MAX && text[n] == '\0' && text[0] != '-';
+}
+
+bool address_is_own(const char *ipv4)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {inet_addr(ipv4)}};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool own = fd >= 0 && bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0;
+    close(fd);
+    return own;
 }

@@ -355,15 +355,19 @@ const struct command commands[] = {
      .examples = {{"member watch --timeout 1h", "give up after an hour"}},
      .run = run_member_watch},
     {.words = "join",
-     .summary = "make this machine a node of a running cluster",
+     .summary = "set this machine up from its join file",
      .text =
-         "FILE comes from member add or member replace. The command writes the files of the node"
-         " into /etc/mailquorum and starts mailquorumd. With --out it only writes them there. A "
-         "mailquorumd.conf that exists is kept.",
+         "FILE comes from init, member add or member replace. Run the command as root. It shows "
+         "its plan, writes the files into /etc/mailquorum, and starts the node and the console. "
+         "On a mail host it also runs mailfeed configure, and starts the feed and its guard. A "
+         "script needs --yes for that.\n\n"
+         "A configuration that exists is kept. After a failure you can repeat the command. After a "
+         "success it deletes FILE. "
+         "With --out it only writes the files there.",
      .args = "FILE",
-     .flags = {"out"},
+     .flags = {"out", "yes"},
      .marks = OFFLINE,
-     .examples = {{"join bj2.join", "as root, after installing the package mailquorumd"}},
+     .examples = {{"join mx1.join", "on mx1, after installing the packages"}},
      .run = run_join},
     {.words = "drain",
      .summary = "let a node lead no shard for a time",
@@ -948,16 +952,18 @@ const struct command commands[] = {
                    "from now on leaders stay where they are"}},
      .run = run_config_set},
     {.words = "init",
-     .summary = "make the certificates and configurations of a new cluster",
-     .text = "Reads a topology file, which describes the nodes, sites and shards that you want. "
-             "From it the command makes the bootstrap file, a CA (unless --ca names one), and a "
-             "certificate and a configuration for each node, each mail host, the operator "
-             "and the console. The "
-             "directory must be new or empty, because no file is ever overwritten. The command "
-             "starts nothing: copy each directory to its machine and start mailquorumd there.",
-     .flags = {"from", "out", "ca"},
+     .summary = "make the keys and the join files of a new cluster",
+     .text = "At a terminal the command asks for your two mail hosts and a witness. A script names "
+             "them with --host and --witness. For any other cluster, --from reads a topology "
+             "file.\n\n"
+             "The command makes a CA, unless --ca names one. It then writes a certificate and a "
+             "configuration for each node, each mail host, the operator and the console. It starts "
+             "nothing: clusterctl join installs the file NAME.join on each machine. The directory "
+             "must be new or empty, and by default has the name of the cluster.",
+     .flags = {"host", "spare", "witness", "name", "from", "out", "ca"},
      .marks = OFFLINE | TABLE,
-     .examples = {{"init --from topology.ini --out cluster", "everything into ./cluster"}},
+     .examples = {{"init", "asks for the three machines"},
+                  {"init --from topology.ini --out cluster", "everything into ./cluster"}},
      .run = run_init},
     {.words = "recover",
      .summary = "make a new cluster when the majority is lost for good",

@@ -8,7 +8,7 @@
 #include "ctl/client/ctl.h"
 #include "ctl/help.h"
 
-#define VERSION_TEXT "Mailquorum " CTL_VERSION
+#define VERSION_TEXT "Mailquorum " MAILQUORUM_VERSION
 
 /* ---- one command ---- */
 

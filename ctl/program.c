@@ -61,7 +61,7 @@ int ctl_main(int argc, char **argv, FILE *out, FILE *err)
     c->err = err;
     int code;
     if (argc == 2 && strcmp(argv[1], "--version") == 0) {
-        fprintf(out, "clusterctl %s\n", CTL_VERSION);
+        fprintf(out, "clusterctl %s\n", MAILQUORUM_VERSION);
         code = EXIT_HEALTHY;
     } else if (arguments_parse(argc, argv, &c->arguments, &e) != OK) {
         arguments_wish(argc, argv, &c->arguments.options);

@@ -1,7 +1,6 @@
 /* The steps of the header, from the bottom of this file upwards. */
 #include "mailhost/configure.h"
 
-#include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -15,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "mailhost/dovecot/dovecot_settings.h"
@@ -294,19 +294,10 @@ static enum status make_kept_directory(const char *path, struct error *e)
 /* ---- routing ---- */
 
 /* Dovecot would not start with a listener at a foreign address. */
-static bool is_own_address(const char *address)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr = {inet_addr(address)}};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool own = fd >= 0 && bind(fd, (struct sockaddr *)&at, sizeof(at)) == 0;
-    close(fd);
-    return own;
-}
-
 static enum status check_hosts(const struct feed_config *c, struct error *e)
 {
     const struct route_host *own = feed_config_route(c, c->store);
-    if (own == NULL || !is_own_address(own->address)) {
+    if (own == NULL || !address_is_own(own->address)) {
         return error_set(e, STATUS_INVALID,
                          "[routing] hosts must name store %s, with an address that this host has",
                          c->store);
@@ -359,7 +350,7 @@ static enum status try_routing(struct configure *c, struct error *e)
     return OK;
 }
 
-static enum status finish_routing(struct configure *c, struct error *e)
+static enum status finish_routing(struct configure *c, enum configure_mode mode, struct error *e)
 {
     printf("LMTP has no login. Let only mail hosts reach port %u of %s.\n", MAP_LMTP_PORT,
            feed_config_route(c->config, c->config->store)->address);
@@ -369,6 +360,11 @@ static enum status finish_routing(struct configure *c, struct error *e)
             "elsewhere. What to do: set %s in service imap-login.\n",
             c->before.facts.version == 203 ? "service_count = 0"
                                            : "restart_request_count = unlimited");
+    }
+    const struct trial_outcome *fault = &c->trial.outcome;
+    if (!trial_postfix(&c->trial) && fault->cause == CAUSE_POSTFIX &&
+        configure_transport(c->config, fault->names[0], fault->names[1], mode, e) != OK) {
+        return e->status;
     }
     if (!trial_postfix(&c->trial)) {
         printf("The file is in place. This host cannot route yet:\n");
@@ -382,7 +378,7 @@ static enum status finish_routing(struct configure *c, struct error *e)
         return explain_trial(&c->trial, e);
     }
     printf(
-        "%s\nNext: restart mailfeed. It then tries the other hosts, and clusterctl feed show "
+        "%s\nIf mailfeed runs already, restart it. It tries the other hosts, and clusterctl status "
         "has the result.\n",
         c->config->postfix ? "Postfix delivers by LMTP. Check your transport_maps yourself."
                            : "No Postfix was checked. All mail must arrive by LMTP.");
@@ -586,7 +582,7 @@ static enum status install(struct configure *c, enum configure_mode mode, struct
             (void)reload(c, NULL); /* the first failure matters more */
         }
     }
-    return s == OK && c->config->routes_n > 0 ? finish_routing(c, e) : s;
+    return s == OK && c->config->routes_n > 0 ? finish_routing(c, mode, e) : s;
 }
 
 /* Our file may be the reason why Dovecot cannot read its settings, so it goes first. */

@@ -7,7 +7,9 @@
  *   4. It reads the settings again. They must have retention, and doveadm must have lost no plugin.
  *   5. If Dovecot runs, it reloads Dovecot. Then doveadm-server must know the kept namespace,
  *      and LMTP must follow the map (trial.h).
- *   6. It says what must change in Postfix for routing. That may need the new port of LMTP.
+ *   6. For routing, Postfix may need the new port of LMTP. If Postfix uses the unix socket of
+ *      Dovecot, the command makes that change, and an undo takes it back. Any other change could
+ *      alter how mail is delivered, so the command only names it.
  *
  * If step 4 or 5 fails, the earlier state comes back. A second run changes and reloads nothing. */
 #ifndef MQ_MAILHOST_CONFIGURE_H
@@ -32,6 +34,14 @@ enum status configure_run(const struct feed_config *config, enum configure_mode 
 /* Brings the settings of Postfix in line with [postfix] shadow (mailhost/shadow/postfix_setup.h),
  * and reloads it. CANCELED, CONFLICT and IO as above. */
 enum status configure_postfix(const struct feed_config *c, enum configure_mode mode,
+                              struct error *e);
+/* Step 6: gives a setting of Postfix the value `transport`, if it names a unix socket of Dovecot.
+ * Otherwise it does nothing. CANCELED and IO as above. */
+enum status configure_transport(const struct feed_config *c, const char *setting,
+                                const char *transport, enum configure_mode mode, struct error *e);
+/* `mailfeed configure --shadows`: adds `shadow = require` to `file`, restarts the feed by systemd,
+ * and then changes Postfix. c was loaded from that file. CANCELED, CONFLICT and IO as above. */
+enum status configure_shadows(struct feed_config *c, const char *file, enum configure_mode mode,
                               struct error *e);
 /* `mailfeed wait`. false: the feed has not said in time that Postfix may start. */
 bool configure_wait(const struct feed_config *c);

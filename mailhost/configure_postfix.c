@@ -1,6 +1,8 @@
 /* The part of `mailfeed configure` for Postfix, and `mailfeed wait`. */
 #include "mailhost/configure.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,12 +11,20 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/spawn.h"
 #include "base/text.h"
 #include "mailhost/base/postconf.h"
-#include "mailhost/helper/doveadm_server.h"
+#include "mailhost/delivery_path.h"
+#include "mailhost/helper/map.h"
 #include "mailhost/shadow/shadows.h"
 
 #define DIAL_PAUSE_US 200000u
+
+/* A transport keeps its old value, which counts while OWN_TRANSPORT is empty. So a purge can take
+ * the change back when this program is gone (debian/mailfeed.postrm). See postconf(5). */
+#define OWN_TRANSPORT   "mailquorum_lmtp"
+#define TRANSPORT_BEGIN "${" OWN_TRANSPORT "?{$" OWN_TRANSPORT "}:{"
+#define TRANSPORT_END   "}}"
 
 static bool run(const struct feed_config *c, const char *program, const char *const *words,
                 bool quiet)
@@ -104,6 +114,63 @@ static enum status carry_out(const struct feed_config *c, enum shadow_mode wante
     return s == OK ? reload(c, e) : s;
 }
 
+/* The value as main.cf has it; empty if postconf fails. */
+static void read_setting(const struct feed_config *c, const char *name, char out[DELIVERY_TEXT_MAX])
+{
+    struct buffer b = {0};
+    bool known =
+        postconf_run(c->postconf, postconf_first(c), WORDS("-h", name), &postconf_quietly, &b) &&
+        b.size < DELIVERY_TEXT_MAX;
+    const char *value = known ? (const char *)b.data : "";
+    text_format(out, DELIVERY_TEXT_MAX, "%.*s", (int)strcspn(value, "\n"), value);
+    buffer_deinit(&b);
+}
+
+enum status configure_transport(const struct feed_config *c, const char *setting,
+                                const char *transport, enum configure_mode mode, struct error *e)
+{
+    char old[DELIVERY_TEXT_MAX], own[2 * DELIVERY_TEXT_MAX], line[3 * DELIVERY_TEXT_MAX];
+    read_setting(c, setting, old);
+    if (strncmp(old, "lmtp:unix:", 10) != 0 || strstr(old, "dovecot") == NULL ||
+        strpbrk(old, "{}") != NULL) {
+        return OK;
+    }
+    text_format(own, sizeof(own), OWN_TRANSPORT " = %s", transport);
+    text_format(line, sizeof(line), "%s = " TRANSPORT_BEGIN "%s" TRANSPORT_END, setting, old);
+    printf(
+        "# Dovecot 2.3 passes mail on only by TCP, so Postfix needs this command:\n"
+        "# postconf -e '%s' '%s'\n",
+        own, line);
+    enum status s = mode == CONFIGURE_ASK ? configure_ask("Run this, and reload Postfix?", e) : OK;
+    if (s == OK && !run(c, c->postconf, WORDS("-e", own, line), false)) {
+        return error_set(e, STATUS_IO, "postconf has failed, as the lines above say");
+    }
+    return s == OK ? reload(c, e) : s;
+}
+
+static enum status restore_transports(const struct feed_config *c, struct error *e)
+{
+    char now[DELIVERY_TEXT_MAX], line[2 * DELIVERY_TEXT_MAX];
+    int begin = (int)strlen(TRANSPORT_BEGIN), end = (int)strlen(TRANSPORT_END);
+    bool done = true;
+    read_setting(c, OWN_TRANSPORT, now);
+    if (now[0] == '\0') {
+        return OK;
+    }
+    for (unsigned i = 0; i < DELIVERY_SETTINGS; i++) {
+        read_setting(c, delivery_settings[i], now);
+        int size = (int)strlen(now) - begin - end;
+        if (size > 0 && strncmp(now, TRANSPORT_BEGIN, (size_t)begin) == 0) {
+            text_format(line, sizeof(line), "%s = %.*s", delivery_settings[i], size, now + begin);
+            done = run(c, c->postconf, WORDS("-e", line), true) && done;
+            printf("# postconf -e '%s'\n", line);
+        }
+    }
+    return done && run(c, c->postconf, WORDS("-X", OWN_TRANSPORT), true)
+               ? reload(c, e)
+               : error_set(e, STATUS_IO, "postconf fails. What to do: postfix check");
+}
+
 /* A host that has never had shadows needs no word about them. */
 enum status configure_postfix(const struct feed_config *c, enum configure_mode mode,
                               struct error *e)
@@ -125,7 +192,58 @@ enum status configure_postfix(const struct feed_config *c, enum configure_mode m
         printf("The settings of Postfix are up to date.\n");
     }
     buffer_deinit(&plan.changes);
+    /* While the host routes, Dovecot 2.3 would crash at its unix socket. */
+    bool ends_routing = mode >= CONFIGURE_UNDO || (c->routes_n == 0 && mode != CONFIGURE_PRINT);
+    return s == OK && c->postfix && ends_routing && map_mode(c) != MODE_MANUAL
+               ? restore_transports(c, e)
+               : s;
+}
+
+/* A file that sets `shadow` already does not load with these lines, and loses them again. */
+static enum status require_shadows(const char *file, struct error *e)
+{
+    static const char lines[] = "\n[postfix]\nshadow = require\n";
+    static struct feed_config tried;
+    int fd = open(file, O_WRONLY | O_APPEND | O_CLOEXEC);
+    off_t size = fd >= 0 ? lseek(fd, 0, SEEK_END) : -1;
+    bool written =
+        size >= 0 && write(fd, lines, sizeof(lines) - 1) == sizeof(lines) - 1 && fsync(fd) == 0;
+    enum status s = written ? feed_config_load(file, &tried, e)
+                            : error_set(e, STATUS_IO, "cannot write %s: %s", file, strerror(errno));
+    if (s != OK && size >= 0 && ftruncate(fd, size) == 0 && written) {
+        s = error_prefix(e, "nothing has changed. Remove your own line for `shadow` first");
+    }
+    close(fd);
     return s;
+}
+
+/* The feed restarts first. Otherwise Postfix would ask a milter that does not listen yet. */
+enum status configure_shadows(struct feed_config *c, const char *file, enum configure_mode mode,
+                              struct error *e)
+{
+    bool required = c->shadow == SHADOWS_REQUIRE;
+    if (!c->postfix || !c->dovecot) {
+        return error_set(e, STATUS_CONFLICT, "shadows need Postfix and Dovecot on this host");
+    }
+    c->shadow = SHADOWS_REQUIRE;
+    printf(
+        "This sets [postfix] shadow = require in %s, and restarts mailfeed.\nPostfix then "
+        "accepts a message when both sites have it, and none while the feed is down.\n",
+        file);
+    enum status s = configure_postfix(c, CONFIGURE_PRINT, e);
+    s = s == OK && mode == CONFIGURE_ASK ? configure_ask("Do this, and reload Postfix?", e) : s;
+    s = s == OK && !required ? require_shadows(file, e) : s;
+    if (s == OK && !spawn_wait(WORDS("systemctl", "restart", "mailfeed"))) {
+        return error_set(e, STATUS_IO,
+                         "the feed has not started, and Postfix is as it was. What "
+                         "to do: start the feed, and run mailfeed configure");
+    }
+    if (s == OK && !configure_wait(c)) {
+        return error_set(e, STATUS_IO,
+                         "the feed does not answer, and Postfix is as it was. What "
+                         "to do: read clusterctl status, and repeat the command");
+    }
+    return s == OK ? configure_postfix(c, CONFIGURE_YES, e) : s;
 }
 
 bool configure_wait(const struct feed_config *c)

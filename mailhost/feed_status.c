@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/must.h"
+#include "base/version.h"
 
 struct sums {
     uint64_t pending, mailboxes, oldest_ms;
@@ -97,7 +98,7 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     Mq__CopyLag *lags[COPIES];
     struct problems_box box;
     struct host_box host;
-    static char version[] = FEED_VERSION;
+    static char version[] = MAILQUORUM_VERSION;
     Mq__FeedStatus m = MQ__FEED_STATUS__INIT;
     n.scrubbed_ms = s->sweep_end_ms;
     for (unsigned to = 0; to < COPIES; to++) {
@@ -124,6 +125,10 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.copy_to = (char *)c->copies[COPY_PARTNER].store;
     m.copy_bytes_per_s = s->throttle != NULL ? throttle_rate(s->throttle, n.now_ms) : 0;
     m.copy_port = c->copy_port;
+    const struct route_host *own = feed_config_route(c, c->store);
+    if (own != NULL && strncmp(c->copy_listen, "[::]:", 5) == 0) {
+        m.copy_address = (char *)own->address;
+    }
     m.mode = s->routes != NULL ? s->routes->homes->mode : MODE_UNKNOWN;
     m.can_fence = s->lease != NULL && lease_can_fence(s->lease);
     m.can_route = s->routes != NULL && routes_ready(s->routes);

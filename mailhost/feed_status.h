@@ -13,7 +13,6 @@
 #include "mailhost/shadow/shadows.h"
 #include "proto/store_facts.h"
 
-#define FEED_VERSION        "0.1.0"
 #define FEED_STATUS_MS      3000u
 #define FEED_STATUS_POLL_MS 500u
 #define FEED_STATUS_FAST_MS 900u /* instead, with shadows: orders come in the answer */

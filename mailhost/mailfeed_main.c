@@ -23,10 +23,11 @@ enum { EXIT_USAGE = 64, EXIT_CONFIG = 78 };
 static const struct program program = {
     .name = "mailfeed",
     .summary = "reports what a mail server holds to a Mailquorum cluster",
-    .synopsis = {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
-                 "mailfeed configure [--yes | --print | --undo | --undo-postfix] [CONFIG]",
-                 "mailfeed erase USER [--yes] [CONFIG]", "mailfeed wait [CONFIG]",
-                 "mailfeed --helper CONFIG | --print-config"},
+    .synopsis =
+        {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
+         "mailfeed configure [--yes] [--shadows | --print | --undo | --undo-postfix] [CONFIG]",
+         "mailfeed erase USER [--yes] [CONFIG]", "mailfeed wait [CONFIG]",
+         "mailfeed --helper CONFIG | --print-config"},
     .text =
         "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
         "and reports them to the nodes of the cluster. After a restart it goes on where it "
@@ -55,6 +56,7 @@ static const struct program program = {
                 {"--print-config", "print every setting with its default"},
                 {"--debug", "write more log lines"},
                 {"--yes", "configure and erase: do not ask"},
+                {"--shadows", "configure: set shadow = require, and restart the feed"},
                 {"--print", "configure: only print the settings"},
                 {"--undo", "configure: remove all our settings; kept mail stays"},
                 {"--undo-postfix", "configure: remove only those in Postfix"},
@@ -170,11 +172,14 @@ static int configure(int argc, char **argv)
     enum configure_mode mode = CONFIGURE_ASK;
     struct error e = {0};
     const char *file = NULL;
+    bool shadows = false;
     for (int i = 2; i < argc; i++) {
         if (strcmp(argv[i], "--help") == 0) {
             return usage(stdout);
         } else if (strcmp(argv[i], "--yes") == 0) {
             mode = mode == CONFIGURE_ASK ? CONFIGURE_YES : mode;
+        } else if (strcmp(argv[i], "--shadows") == 0) {
+            shadows = true;
         } else if (strcmp(argv[i], "--print") == 0 && mode != CONFIGURE_UNDO) {
             mode = CONFIGURE_PRINT;
         } else if (strcmp(argv[i], "--undo") == 0 && mode != CONFIGURE_PRINT) {
@@ -188,9 +193,14 @@ static int configure(int argc, char **argv)
             file = argv[i];
         }
     }
-    bool loaded = feed_config_load(file != NULL ? file : CONFIG_FILE, &config, &e) == OK &&
+    if (shadows && mode >= CONFIGURE_PRINT) {
+        return usage(stderr);
+    }
+    file = file != NULL ? file : CONFIG_FILE;
+    bool loaded = feed_config_load(file, &config, &e) == OK &&
                   (config.routes_n == 0 || mode >= CONFIGURE_UNDO || identify(&config, &e));
-    if (!loaded || configure_both(&config, mode, &e) != OK) {
+    if (!loaded || (shadows ? configure_shadows(&config, file, mode, &e)
+                            : configure_both(&config, mode, &e)) != OK) {
         fflush(stdout);
         fprintf(stderr, "mailfeed: %s\n", e.text);
         return loaded ? 1 : EXIT_CONFIG;

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/must.h"
+#include "base/version.h"
 #include "proto/frame.h"
 
 #define DEADLINE_DEFAULT_MS 5000u
@@ -23,7 +24,6 @@
 #define COMPACT_BYTES      (64u * 1024u)
 #define IN_BYTES_MAX       (16u * 1024u * 1024u)
 #define REQUEST_HEADER_MAX 4096u
-#define SOFTWARE           "mailquorum 0.1.0"
 
 static enum status fail(struct client *c, enum status s, const char *text)
 {
@@ -212,7 +212,7 @@ static enum status hello_send(struct client *c)
     Mq__ClientHello hello = MQ__CLIENT_HELLO__INIT;
     struct buffer frame;
     uint8_t packed[256];
-    char software[] = SOFTWARE;
+    char software[] = "mailquorum " MAILQUORUM_VERSION;
     hello.version = WIRE_VERSION;
     hello.software = software;
     if (!uuid_zero(&c->cluster_expected)) {

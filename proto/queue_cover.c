@@ -91,7 +91,7 @@ struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site)
 void queue_cover_text(const struct queue_cover *c, struct sentence *out_s)
 {
     if (c->state == COVER_OFF) {
-        sentence_add(out_s, "Queued mail is on one host only");
+        sentence_add(out_s, "Queued mail has no copy");
     } else if (c->state == COVER_PROMISED) {
         sentence_add(out_s, "No accepted mail would be lost; APPEND and flags may");
     } else if (c->state == COVER_SO_FAR) {

@@ -489,7 +489,8 @@ static const struct problem_row {
      "[postfix] spool_max"},
     {PROBLEM_ALONE, CAUSE_NONE,
      "this host accepts mail without a second shadow, because store %n takes none: %s",
-     "check that mailfeed runs there with [postfix] shadow. The shadows then follow by themselves"},
+     "check that mailfeed runs there. If that host has no shadows yet, run there: mailfeed "
+     "configure --shadows"},
     {PROBLEM_DEFERS, CAUSE_NONE,
      "Postfix answers all new mail with 451. It gets no second shadow, and no quorum lets this "
      "host go on alone",

@@ -32,6 +32,13 @@ const struct option_row option_rows[] = {
 
     ROW("from", 0, false, OPTION_TEXT, from, "FILE",
         "topology.ini, the description of the cluster"),
+    ROW("host", 0, false, OPTION_LIST, hosts, "HOST",
+        "a mail host as [SITE=]NAME[@ADDRESS], with the name in the certificate of its Dovecot; "
+        "give it twice"),
+    ROW("spare", 0, false, OPTION_YES, spare, NULL,
+        "the second mail host has no users of its own, so all are at home on the first one"),
+    ROW("witness", 0, false, OPTION_TEXT, witness, "NAME", "name or address of the third machine"),
+    ROW("yes", 0, false, OPTION_YES, yes, NULL, "do not ask"),
     ROW("out", 0, false, OPTION_TEXT, out, "DIR", "directory for the new files"),
     ROW("ca", 0, false, OPTION_TEXT, ca, "DIR", "the CA: a directory with ca.crt and ca.key"),
     ROW("name", 0, false, OPTION_TEXT, name, "NAME",

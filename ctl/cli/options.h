@@ -39,9 +39,10 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     const char *from, *out, *ca, *to, *user, *priority, *role, *name, *prefix, *site, *store;
     const char *old_host, *address, *log_key, *durability, *keep;
     uint64_t for_ms;
-    bool no_wait, moved, accept, event;
+    bool no_wait, moved, accept, event, yes, spare;
     const char *folder, *good, *allow;
-    struct option_list sans;
+    struct option_list sans, hosts;
+    const char *witness;
     const char *since; /* a change number, or a moment */
     bool follow, nagios, watch, exit_when_healthy;
     uint64_t interval_ms;

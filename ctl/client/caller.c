@@ -19,7 +19,7 @@
 #include "base/address.h"
 #include "base/addresses.h"
 #include "base/clock.h"
-#include "ctl/client/round.h"
+#include "ctl/model/round.h"
 #include "ctl/output/screen.h"
 
 #define ATTEMPT_MS_MAX \

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/suggestion.h"
@@ -360,6 +361,12 @@ uint64_t ctl_limit(const struct ctl *c)
 }
 
 /* ---- the program ---- */
+
+bool ctl_at_terminal(const struct ctl *c)
+{
+    return !options_json(&c->arguments.options) && isatty(STDIN_FILENO) == 1 &&
+           isatty(fileno(c->out)) == 1 && isatty(fileno(c->err)) == 1;
+}
 
 const char *ctl_config_given(const struct ctl *c)
 {

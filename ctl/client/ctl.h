@@ -20,7 +20,6 @@
 #include "proto/layout.h"
 
 #define CTL_TIMEOUT_MS 10000
-#define CTL_VERSION    MAILQUORUM_VERSION
 
 /* A request with one body: Mq__Query q = QUERY_OF(USER, user, &body). */
 #define REQUEST_OF(type, which, field, body)                                            \
@@ -70,6 +69,8 @@ struct ctl {
 enum status ctl_connect(struct ctl *c);
 /* The file of --config or of MAILQUORUM_CONFIG; NULL without both. */
 const char *ctl_config_given(const struct ctl *c);
+/* A person reads the answer, and can answer a question. */
+bool ctl_at_terminal(const struct ctl *c);
 /* Ends the process by force if it still runs a little after deadline_at_ms. */
 void ctl_limit_time(const struct ctl *c);
 /* A long command has got further, and has more to do. The time limit begins again, and standard

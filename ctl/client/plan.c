@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/hash.h"
 
@@ -43,9 +42,7 @@ bool plan_stale(const struct plan *p)
 /* With - for its argument the command has used up standard input. */
 static bool may_ask(const struct plan *p)
 {
-    const struct ctl *c = p->c;
-    return !options_json(&c->arguments.options) && strcmp(p->name, "-") != 0 &&
-           isatty(STDIN_FILENO) == 1 && isatty(fileno(c->out)) == 1 && isatty(fileno(c->err)) == 1;
+    return strcmp(p->name, "-") != 0 && ctl_at_terminal(p->c);
 }
 
 static void show(struct plan *p, const char *hash)

@@ -1,8 +1,6 @@
 /* clusterctl config get and set: the settings of the whole cluster, which the directory holds.
  *
  * The value "default" takes the setting away: each node's file counts again. */
-#include "ctl/cluster/config.h"
-
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,49 +9,7 @@
 #include "base/setting_text.h"
 #include "base/text.h"
 #include "ctl/cli/moment.h"
-
-/* ---- reading ---- */
-
-static enum status settings_fetch(struct ctl *c, Mq__QueryResult **out_result)
-{
-    Mq__QuerySettings body = MQ__QUERY_SETTINGS__INIT;
-    Mq__Query query = QUERY_OF(SETTINGS, settings, &body);
-    enum status s = ctl_query(c, "", SHARD_DIRECTORY, &query, out_result);
-    if (s == OK && (*out_result)->settings == NULL) {
-        mq__query_result__free_unpacked(*out_result, NULL);
-        return ctl_refuse(c, STATUS_INTERNAL, "the node's answer holds no settings");
-    }
-    return s;
-}
-
-static const Mq__Setting *setting_of(const Mq__Settings *all, const char *key)
-{
-    for (size_t i = 0; i < all->n_settings; i++) {
-        if (strcmp(all->settings[i]->key, key) == 0) {
-            return all->settings[i];
-        }
-    }
-    return NULL;
-}
-
-enum status config_values(struct ctl *c, struct cluster_settings *out_s)
-{
-    Mq__QueryResult *result;
-    struct error e;
-    memset(out_s, 0, sizeof(*out_s));
-    enum status s = settings_fetch(c, &result);
-    for (size_t i = 0; s == OK && i < result->settings->n_settings; i++) {
-        const Mq__Setting *set = result->settings->settings[i];
-        const struct cluster_setting *row = cluster_setting_find(set->key, &e);
-        if (row != NULL) {
-            (void)cluster_setting_check(row, set->value, out_s, &e); /* the nodes have checked it */
-        }
-    }
-    if (s == OK) {
-        mq__query_result__free_unpacked(result, NULL);
-    }
-    return s;
-}
+#include "ctl/client/config.h"
 
 /* ---- get ---- */
 
@@ -68,7 +24,7 @@ static const struct column get_columns[] = {{"KEY", "key", AS_IS},
 static void get_row(const struct cluster_setting *row, const Mq__Settings *all, struct screen *s)
 {
     char key[CLUSTER_SETTING_KEY_MAX], moment[MOMENT_TEXT_SIZE];
-    const Mq__Setting *set = setting_of(all, cluster_setting_key(row, key));
+    const Mq__Setting *set = config_find(all, cluster_setting_key(row, key));
     screen_row(s, json_pack("{s:o, s:o, s:s, s:s, s:o, s:o, s:o, s:o}", "key", json_text(key),
                             "value", set != NULL ? json_text(set->value) : json_null(), "default",
                             row->row.fallback, "help", row->row.help, "changed",
@@ -91,7 +47,7 @@ enum status run_config_get(struct ctl *c)
         (only = cluster_setting_find(c->arguments.args[0], &e)) == NULL) {
         return ctl_usage(c, "%s", e.text);
     }
-    if (settings_fetch(c, &result) != OK) {
+    if (config_fetch(c, &result) != OK) {
         return c->error.status;
     }
     struct screen *s = ctl_screen(c, "config");
@@ -111,39 +67,6 @@ enum status run_config_get(struct ctl *c)
 }
 
 /* ---- set ---- */
-
-enum status config_read(struct ctl *c, struct config_change *w)
-{
-    Mq__QueryResult *result;
-    enum status s = settings_fetch(c, &result);
-    if (s == OK) {
-        const Mq__Setting *set = setting_of(result->settings, w->key);
-        snprintf(w->before, sizeof(w->before), "%s", set != NULL ? set->value : "");
-        w->version = result->settings->version;
-        mq__query_result__free_unpacked(result, NULL);
-    }
-    return s;
-}
-
-void config_plan(struct plan *p, const struct config_change *w)
-{
-    plan_add_text(p, w->key);
-    plan_add_text(p, w->value);
-    plan_add_number(p, w->version);
-}
-
-enum status config_write(struct ctl *c, const struct config_change *w)
-{
-    Mq__AdminConfigSet set = MQ__ADMIN_CONFIG_SET__INIT;
-    Mq__Admin admin = ADMIN_OF(CONFIG_SET, config_set, &set);
-    set.key = (char *)(uintptr_t)w->key;
-    set.value = (char *)(uintptr_t)w->value;
-    const char *reason = c->arguments.options.reason;
-    set.reason = (char *)(uintptr_t)(reason != NULL ? reason : c->arguments.command->words);
-    set.expected_version = w->version;
-    /* It is not repeated. A second one would be refused, and hide that the first one was done. */
-    return ctl_admin(c, SHARD_DIRECTORY, &admin, 0, NULL);
-}
 
 /* A list has blanks and stars, so a shell needs it in quotes, and on one line. */
 static void show_undo(struct plan *p, const struct config_change *w, bool rises)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/allow_list.h"
-#include "ctl/cluster/config.h"
+#include "ctl/client/config.h"
 #include "ctl/cluster/status.h"
 #include "proto/queue_order.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/suggestion.h"
-#include "ctl/cluster/config.h"
+#include "ctl/client/config.h"
 #include "ctl/cluster/status.h"
 #include "proto/queue_order.h"
 #include "proto/record_age.h"

@@ -7,9 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ctl/client/round.h"
+#include "ctl/model/round.h"
 #include "ctl/model/metrics.h"
 #include "ctl/model/rpo.h"
+#include "ctl/output/paragraph.h"
 #include "proto/queue_cover.h"
 #include "proto/record_age.h"
 #include "proto/words.h"
@@ -371,6 +372,13 @@ static void next_show(struct screen *s)
     screen_set(s, "do_not", json_is_string(avoid) ? json_incref(avoid) : json_null());
 }
 
+/* The next step of the set-up. NULL: there is none, or next_show() has shown another advice. */
+static const char *step_of(const struct cluster_view *v, const struct screen *s)
+{
+    const char *step = v->said->verdict->step;
+    return step[0] != '\0' && !json_is_string(json_object_get(s->data, "next")) ? step : NULL;
+}
+
 static void show_sites(const struct cluster_view *v, struct screen *s)
 {
     static const struct column columns[] = {{"SITE", "site", AS_IS},
@@ -459,6 +467,10 @@ static void show_long(const struct cluster_view *v, struct screen *s)
     shadows_show(v, s);
     read_back_show(v, s);
     next_show(s);
+    if (step_of(v, s) != NULL) {
+        screen_line(s, "next: %s", step_of(v, s));
+        screen_set(s, "next", json_text(step_of(v, s)));
+    }
     if (s->severity > SEVERITY_BLUE) {
         screen_line(s, "%s", source);
     }
@@ -550,7 +562,15 @@ static void show_short(const struct cluster_view *v, struct screen *s)
         sentence_add(&last, "Failover: %s. ", mode_of(v->said));
     }
     others_add(v->said, &last);
-    screen_note(s, "%s. More: clusterctl status -v", line);
+    const char *step = step_of(v, s);
+    if (step == NULL) {
+        screen_note(s, "%s. More: clusterctl status -v", line);
+    } else if (last.used + strlen(". next: ") + strlen(step) <= PARAGRAPH_WIDTH) {
+        screen_note(s, "%s. next: %s", line, step);
+    } else { /* a command that is broken into two lines cannot be pasted */
+        screen_note(s, "%s", line);
+        screen_note(s, "next: %s", step);
+    }
     if (screen_height(s) > LINES_MAX) { /* advice is never cut */
         s->rows_n = 0;
     }

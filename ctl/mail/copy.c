@@ -6,10 +6,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/cluster_settings.h"
 #include "base/sentence.h"
 #include "ctl/cli/commands.h"
-#include "ctl/cluster/config.h"
+#include "ctl/client/config.h"
 #include "ctl/mail/home.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/store.h"
@@ -365,10 +366,12 @@ static enum status pair_make(struct plan *plan, void *arg)
                               "there; clusterctl feed list shows it",
                               p->of[i].name);
         }
+        bool has_address = address_is_host_name(f->copy_address); /* a mail host has sent it */
         if (p->addresses[i] != NULL) {
             text_format(at[i], sizeof(*at), "%s@%s", f->store, p->addresses[i]);
         } else {
-            text_format(at[i], sizeof(*at), "%s@%s:%u", f->store, f->host, f->copy_port);
+            text_format(at[i], sizeof(*at), "%s@%s:%u", f->store,
+                        has_address ? f->copy_address : f->host, f->copy_port);
         }
     }
     for (unsigned i = 0; i < p->n; i++) {

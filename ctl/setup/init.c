@@ -1,5 +1,7 @@
 /* clusterctl init: from topology.ini to a directory that holds everything a new cluster needs.
  *
+ *     DIR/NAME.join                    all the files of one machine (join.h)
+ *     DIR/topology.ini                 if the command has made it (machines.h)
  *     DIR/bootstrap.pb                 who the cluster is
  *     DIR/ca/{ca.crt,ca.key}          unless --ca names one; the key belongs on no node
  *     DIR/NODE/{mailquorumd.conf,node.crt,node.key,ca.crt,bootstrap.pb}
@@ -29,17 +31,19 @@
 #include "base/text.h"
 #include "ctl/client/cert.h"
 #include "ctl/client/ctl.h"
+#include "ctl/setup/join.h"
 #include "ctl/setup/log_key.h"
+#include "ctl/setup/machines.h"
 #include "ctl/setup/restore.h"
 #include "ctl/setup/topology_layout.h"
-#include "proto/store_facts.h"
 #include "proto/seal.h"
 
 #define CA_BYTES_MAX 65536
 
 struct layout_run {
     const struct topology *t;
-    const char *snapshot; /* NULL: the shards begin empty */
+    char made[MACHINES_TOPOLOGY_SIZE]; /* the text of t; empty: it has come from a file */
+    const char *snapshot;              /* NULL: the shards begin empty */
     struct log_key snapshot_key;
     char dir[PATH_MAX]; /* absolute */
     char ca_dir[PATH_MAX];
@@ -246,20 +250,15 @@ static enum status node_make(struct layout_run *r, const struct topology_node *n
     return s == OK ? init_write_node_config(r->t->cluster_name, n, dir, at, &r->error) : s;
 }
 
-/* How to copy the mail, to be switched on by whoever has read what that does. */
-static void propose_copy(FILE *f, const struct layout_run *r, const struct topology_host *h)
+/* A host routes to the host that has its copy. */
+static void write_routing(FILE *f, const struct topology *t, const struct topology_host *h)
 {
-    const struct topology_host *to = topology_copy_host(r->t, h);
-    fprintf(
-        f,
-        "\n; clusterctl copy pair switches the copying of mail on. To name the other store here\n"
-        "; instead, remove the ; in front of these lines on both mail hosts.\n;[copy]\n");
-    if (to != NULL) {
-        fprintf(f, ";to = %s@%s:%u\n", to->store, to->name, COPY_PORT);
-    } else {
-        fprintf(f, ";to = STORE@HOST:%u\n", COPY_PORT);
+    const struct topology_host *to = topology_copy_host(t, h);
+    if (to != NULL && h->dovecot[0] != '\0' && to->dovecot[0] != '\0') {
+        fprintf(f, "\n[routing]\nhosts = %s=%s\nhosts = %s=%s\n", h->store, h->dovecot, to->store,
+                to->dovecot);
+        fprintf(f, "; if this machine does not trust their certificates: ca = FILE\n");
     }
-    fprintf(f, ";listen = [::]:%u\n", COPY_PORT);
 }
 
 /* The nodes of its own site first, then the others that hold mail. */
@@ -293,7 +292,7 @@ static enum status feed_config(struct layout_run *r, const struct topology_host 
             "\n[dovecot]\n; where the userdb cannot list its users: users_file = FILE instead, one "
             "a line\niterate = yes\n",
             at, at, at);
-    propose_copy(f, r, h);
+    write_routing(f, r->t, h);
     if (fclose(f) != 0) {
         s = error_set(&r->error, STATUS_NO_MEMORY, "out of memory");
     }
@@ -304,16 +303,20 @@ static enum status feed_config(struct layout_run *r, const struct topology_host 
     return s;
 }
 
-/* In mail-NAME, so that a machine may be a node and a mail host under one name. */
+/* A machine may be a node and a mail host under one name. */
+const char *init_host_prefix(const char *name)
+{
+    return strncmp(name, "mail-", 5) == 0 ? "" : "mail-";
+}
+
 static enum status host_make(struct layout_run *r, const struct topology_host *h)
 {
     char dir[PATH_MAX];
     struct cert_request request = {.identity = {.kind = TLS_HOST}};
-    const char *prefix = strncmp(h->name, "mail-", 5) == 0 ? "" : "mail-";
     memcpy(request.identity.name, h->name, sizeof(h->name));
     memcpy(request.identity.site, h->site, sizeof(h->site));
     memcpy(request.identity.store, h->store, sizeof(h->store));
-    enum status s = path_format(r, dir, "%s/%s%s", r->dir, prefix, h->name);
+    enum status s = path_format(r, dir, "%s/%s%s", r->dir, init_host_prefix(h->name), h->name);
     if (s == OK) {
         s = directory_make(r, dir);
     }
@@ -412,6 +415,42 @@ static enum status plan(struct layout_run *r, struct ctl *c)
                : s;
 }
 
+/* `join` knows only the places of the packages. The pages of a restore are too large for it. */
+static bool has_join_files(const struct layout_run *r)
+{
+    return r->snapshot == NULL && strcmp(r->t->install_directory, TOPOLOGY_INSTALL_DIRECTORY) == 0;
+}
+
+static enum status join_file_of_host(struct layout_run *r, const struct topology_host *h)
+{
+    Mq__JoinFile head = MQ__JOIN_FILE__INIT;
+    char rules[SETTING_ITEM_MAX];
+    const struct topology_shard *shard = h->spare ? topology_home_shard(r->t, h) : NULL;
+    const char *at = strchr(h->dovecot, '@');
+    head.name = (char *)h->name;
+    head.address = at != NULL ? (char *)at + 1 : head.address;
+    if (shard != NULL) {
+        text_format(rules, sizeof(rules), "queue/*=home *=%s", shard->name);
+        head.user_rules = rules;
+    }
+    return join_file_pack(r->dir, &head, &r->error);
+}
+
+/* The file of a mail host replaces that of the node with the same name, and has its files too. */
+static enum status join_files_make(struct layout_run *r)
+{
+    enum status s = OK;
+    for (unsigned i = 0; s == OK && i < r->t->nodes_n; i++) {
+        Mq__JoinFile head = MQ__JOIN_FILE__INIT;
+        head.name = (char *)r->t->nodes[i].name;
+        s = join_file_pack(r->dir, &head, &r->error);
+    }
+    for (unsigned i = 0; s == OK && i < r->t->hosts_n; i++) {
+        s = join_file_of_host(r, &r->t->hosts[i]);
+    }
+    return s;
+}
+
 static enum status make_all(struct layout_run *r, const char *ca)
 {
     char path[PATH_MAX];
@@ -432,7 +471,9 @@ static enum status make_all(struct layout_run *r, const char *ca)
         s = restore_write(r->snapshot, r->snapshot_key.keys, &r->layout, r->dir, &r->error);
     }
     s = s == OK ? operator_make(r, true) : s;
-    return s == OK ? operator_make(r, false) : s;
+    s = s == OK ? operator_make(r, false) : s;
+    s = s == OK && r->made[0] != '\0' ? text_write(r, r->dir, "topology.ini", r->made) : s;
+    return s == OK && has_join_files(r) ? join_files_make(r) : s;
 }
 
 /* ---- the command ---- */
@@ -452,6 +493,23 @@ static void show_binding(struct screen *s)
         s,
         "Name the new nodes in each mailfeed.conf, and restart mailfeed. clusterctl status -v "
         "then names each home that has moved since the backup.");
+}
+
+static void show_next(const struct layout_run *r, struct screen *s)
+{
+    if (has_join_files(r)) {
+        screen_note(s,
+                    "next: copy each NAME.join of that directory to its machine, and only there. "
+                    "Then run as root: clusterctl join NAME.join");
+        return;
+    }
+    screen_note(s,
+                "next: copy the directory of each node to its machine, and start mailquorumd "
+                "--config .../mailquorumd.conf there.");
+    screen_note(s,
+                "Do not copy %s to a node. Then run: clusterctl --config "
+                "%s/operator/clusterctl.conf status",
+                r->ca_dir, r->dir);
 }
 
 static void show(const struct layout_run *r, struct screen *s)
@@ -479,13 +537,7 @@ static void show(const struct layout_run *r, struct screen *s)
     for (unsigned i = 0; i < t->warnings_n; i++) {
         screen_message(s, "TOPOLOGY", SEVERITY_YELLOW, "", t->warnings[i], "");
     }
-    screen_note(s,
-                "next: copy the directory of each node to its machine, and start mailquorumd "
-                "--config .../mailquorumd.conf there.");
-    screen_note(s,
-                "Do not copy %s to a node. Then run: clusterctl --config "
-                "%s/operator/clusterctl.conf status",
-                r->ca_dir, r->dir);
+    show_next(r, s);
     screen_note(s,
                 "Keep a copy of %s and of the log.key of a data node in a safe place outside both "
                 "data centres. Without log.key you cannot restore a backup.",
@@ -499,24 +551,41 @@ static void show(const struct layout_run *r, struct screen *s)
     }
 }
 
+static enum status topology_get(struct ctl *c, struct layout_run *r, struct topology **out_t)
+{
+    const struct options *o = &c->arguments.options;
+    if (r->snapshot != NULL && (o->from == NULL || o->out == NULL)) {
+        return ctl_usage(
+            c, "usage: clusterctl snapshot restore FILE --from topology.ini --out DIR [--ca DIR]");
+    }
+    if (o->from != NULL && (o->hosts.n > 0 || o->witness != NULL || o->name != NULL || o->spare)) {
+        return ctl_usage(c, "--from excludes --host, --spare, --witness and --name");
+    }
+    if (o->from == NULL && machines_topology(c, r->made) != OK) {
+        return c->error.status;
+    }
+    struct bytes made = {(const uint8_t *)r->made, strlen(r->made)};
+    enum status s = o->from != NULL ? topology_load(o->from, out_t, &c->error)
+                                    : topology_parse("your machines", made, out_t, &c->error);
+    c->error_code = s != OK ? EXIT_CONFIG : c->error_code;
+    return s;
+}
+
 enum status run_init(struct ctl *c)
 {
     const struct options *o = &c->arguments.options;
     struct topology *t = NULL;
-    if (o->from == NULL || o->out == NULL) {
-        return ctl_usage(c, "usage: clusterctl %s --from topology.ini --out DIR [--ca DIR]",
-                         c->arguments.args[0] != NULL ? "snapshot restore FILE" : "init");
-    }
-    if (topology_load(o->from, &t, &c->error) != OK) {
-        c->error_code = EXIT_CONFIG;
+    struct layout_run r = {.snapshot = c->arguments.args[0]};
+    if (topology_get(c, &r, &t) != OK) {
         return c->error.status;
     }
-    struct layout_run r = {.t = t, .snapshot = c->arguments.args[0]};
+    const char *out = o->out != NULL ? o->out : t->cluster_name;
+    r.t = t;
     struct screen *screen = ctl_screen(c, "init");
     enum status s = plan(&r, c);
-    s = s == OK ? directory_open(&r, o->out) : s;
+    s = s == OK ? directory_open(&r, out) : s;
     if (s == OK && (s = make_all(&r, o->ca)) != OK) {
-        (void)error_prefix(&r.error, "%s is not complete. Remove it before you try again", o->out);
+        (void)error_prefix(&r.error, "%s is not complete. Remove it before you try again", out);
     }
     if (s == OK) {
         show(&r, screen);

@@ -11,5 +11,7 @@ enum status init_write_file(const char *path, struct bytes data, mode_t mode, st
 /* Writes dir/mailquorumd.conf. at: where the files of the node lie on its machine. */
 enum status init_write_node_config(const char *cluster, const struct topology_node *n,
                                    const char *dir, const char *at, struct error *e);
+/* What stands before the name of a mail host in the name of its directory. */
+const char *init_host_prefix(const char *name);
 
 #endif

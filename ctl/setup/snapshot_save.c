@@ -256,7 +256,7 @@ enum status snapshot_save_open(struct ctl *c, const Mq__Layout *f, const char *p
     head.taken_ms = clock_wall_ms(&clock_system);
     head.n_revoked = f->n_revoked;
     head.revoked = f->revoked;
-    head.tool = (char *)CTL_VERSION;
+    head.tool = (char *)MAILQUORUM_VERSION;
     for (size_t i = 0; i < f->n_shards; i++) {
         head.shared_dict = f->shards[i]->shared_dict ? f->shards[i]->shard : head.shared_dict;
     }

@@ -45,6 +45,10 @@ static const struct setting host_rows[] = {
     SETTING_STRING("host", "site", struct topology_host, site, NULL,
                    "the data centre it stands in"),
     SETTING_STRING("host", "store", struct topology_host, store, "", "the mail store it serves"),
+    SETTING_STRING("host", "dovecot", struct topology_host, dovecot, "",
+                   "NAME@ADDRESS at which the other mail hosts reach its Dovecot"),
+    SETTING_BOOLEAN("host", "spare", struct topology_host, spare, "no",
+                    "all users are at home on the other mail host"),
 };
 
 #define ROWS(table) (sizeof(table) / sizeof((table)[0]))

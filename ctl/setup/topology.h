@@ -26,6 +26,11 @@
  *     site = beijing
  *     store = beijing                         ; hosts with the same mail have the same store;
  *                                             ; default, for the only one of a site: the site
+ *     dovecot = mx1.example.org@192.0.2.5     ; for routing: the name in the certificate of its
+ *                                             ; Dovecot, and its IPv4 address
+ *     spare = yes                             ; no user is at home here, even if the host has mail
+ *
+ * A node and a mail host with the same name are one machine.
  *
  * A table drives the parser. A pure check then looks at the topology as a whole. It refuses two
  * voters, an even number of voters without a witness, and an address or name used twice. It also
@@ -38,10 +43,11 @@
 #include "base/identity.h"
 #include "base/settings.h"
 
-#define TOPOLOGY_WARNINGS_MAX   16
-#define TOPOLOGY_HOSTS_MAX      256
-#define TOPOLOGY_DATA_DIRECTORY "/var/lib/mailquorum" /* as the service units have them */
-#define TOPOLOGY_SOCKET         "/run/mailquorum/mailquorumd.sock"
+#define TOPOLOGY_WARNINGS_MAX      16
+#define TOPOLOGY_HOSTS_MAX         256
+#define TOPOLOGY_INSTALL_DIRECTORY "/etc/mailquorum"
+#define TOPOLOGY_DATA_DIRECTORY    "/var/lib/mailquorum" /* as the service units have them */
+#define TOPOLOGY_SOCKET            "/run/mailquorum/mailquorumd.sock"
 
 struct topology_node {
     char name[NAME_MAX_BYTES + 1];
@@ -64,6 +70,8 @@ struct topology_host {
     char name[NAME_MAX_BYTES + 1];
     char site[NAME_MAX_BYTES + 1];
     char store[NAME_MAX_BYTES + 1];
+    char dovecot[SETTING_ITEM_MAX]; /* NAME@ADDRESS; empty: the host does not route */
+    bool spare;
 };
 
 struct topology {
@@ -91,9 +99,14 @@ const struct topology_node *topology_find_node(const struct topology *t, const c
 /* Names in the order of first appearance; returns how many. */
 unsigned topology_sites(const struct topology *t, const char *out_sites[NODES_MAX]);
 bool topology_name_valid(const char *name);
+/* Some valid names are reserved. */
+bool topology_node_name_valid(const char *name);
 /* The mail host to whose store this one's mail can be copied: the first of the only store at other
  * sites. NULL: there is none, or there is a choice. */
 const struct topology_host *topology_copy_host(const struct topology *t,
                                                const struct topology_host *h);
+/* The first shard that prefers the site of that mail host. NULL: there is none. */
+const struct topology_shard *topology_home_shard(const struct topology *t,
+                                                 const struct topology_host *spare);
 
 #endif

@@ -1,6 +1,7 @@
 /* Checks whether a topology makes a usable cluster, and says why not. The checks are pure. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <arpa/inet.h>
 #include <string.h>
 
 #include "base/address.h"
@@ -78,17 +79,24 @@ static enum status fill_node(const struct topology *t, struct topology_node *n, 
     return OK;
 }
 
+bool topology_node_name_valid(const char *name)
+{
+    for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++) {
+        if (strcmp(name, reserved[i]) == 0) {
+            return false;
+        }
+    }
+    return topology_name_valid(name) && strncmp(name, "mail-", 5) != 0;
+}
+
 static enum status check_node(struct topology *t, struct topology_node *n, struct error *e)
 {
     char host[160], port[8];
-    for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++) {
-        if (strcmp(n->name, reserved[i]) == 0) {
-            return error_set(e, STATUS_INVALID, "node name \"%s\" is reserved", n->name);
-        }
-    }
-    if (strncmp(n->name, "mail-", 5) == 0) {
+    if (!topology_node_name_valid(n->name)) {
         return error_set(e, STATUS_INVALID,
-                         "node name \"%s\": names that begin with mail- are for mail hosts",
+                         strncmp(n->name, "mail-", 5) == 0
+                             ? "node name \"%s\": names that begin with mail- are for mail hosts"
+                             : "node name \"%s\" is reserved",
                          n->name);
     }
     if (!topology_name_valid(n->site)) {
@@ -333,6 +341,43 @@ const struct topology_host *topology_copy_host(const struct topology *t,
     return found;
 }
 
+const struct topology_shard *topology_home_shard(const struct topology *t,
+                                                 const struct topology_host *spare)
+{
+    const struct topology_host *home = topology_copy_host(t, spare);
+    for (unsigned i = 1; home != NULL && !home->spare && i < t->shards_n; i++) {
+        if (strcmp(t->shards[i].preference.items[0], home->site) == 0) {
+            return &t->shards[i];
+        }
+    }
+    return NULL;
+}
+
+/* A spare sets a rule of the cluster when it joins, and only a data node may do that. */
+static enum status check_spares(const struct topology *t, struct error *e)
+{
+    for (const struct topology_host *h = t->hosts; h < t->hosts + t->hosts_n; h++) {
+        const struct topology_node *n = topology_find_node(t, h->name);
+        if (h->spare && (n == NULL || n->role != ROLE_DATA || topology_home_shard(t, h) == NULL)) {
+            return error_set(e, STATUS_INVALID,
+                             "[host %s] spare needs a data node of the same name, and one other "
+                             "mail host with a shard. Otherwise set users.shard yourself",
+                             h->name);
+        }
+    }
+    return OK;
+}
+
+static bool is_dovecot(const char *text)
+{
+    char name[SETTING_ITEM_MAX];
+    struct in_addr address;
+    size_t n = strcspn(text, "@");
+    snprintf(name, sizeof(name), "%.*s", (int)n, text);
+    return address_is_host_name(name) && text[n] == '@' &&
+           inet_pton(AF_INET, text + n + 1, &address) == 1;
+}
+
 static enum status check_host(const struct topology *t, struct topology_host *h, struct error *e)
 {
     const char *sites[NODES_MAX];
@@ -356,6 +401,11 @@ static enum status check_host(const struct topology *t, struct topology_host *h,
     if (!topology_name_valid(h->store)) {
         return error_set(e, STATUS_INVALID, "[host %s] store \"%s\": use a-z, 0-9 and -", h->name,
                          h->store);
+    }
+    if (h->dovecot[0] != '\0' && !is_dovecot(h->dovecot)) {
+        return error_set(e, STATUS_INVALID,
+                         "[host %s] dovecot \"%s\" is not NAME@ADDRESS with an IPv4 address",
+                         h->name, h->dovecot);
     }
     for (const struct topology_host *o = t->hosts; o < h; o++) {
         if (strcmp(o->store, h->store) == 0 && strcmp(o->site, h->site) != 0) {
@@ -398,5 +448,6 @@ enum status topology_check(struct topology *t, struct error *e)
             s = check_voters(t, &t->shards[i], e);
         }
     }
+    s = s == OK ? check_spares(t, e) : s;
     return s == OK ? check_shared(t, e) : s;
 }

@@ -180,13 +180,14 @@ static void replicas(const struct checkup *f, const struct view_shard *s, struct
 static void versions(const struct checkup *f, struct outcome *o)
 {
     for (const struct view_node *n = f->view->nodes; n < f->view->nodes + f->view->nodes_n; n++) {
-        bool same = strcmp(n->version, CTL_VERSION) == 0 && n->feature_level == f->v->feature_level;
+        bool same =
+            strcmp(n->version, MAILQUORUM_VERSION) == 0 && n->feature_level == f->v->feature_level;
         outcome_note(o, n->up ? check_that(same) : CHECK_UNKNOWN, n->name, "%s with level %u",
                      n->up ? n->version : "?", n->feature_level);
     }
     for (size_t i = 0; i < f->v->n_feeds; i++) {
         const Mq__FeedStatus *s = f->v->feeds[i]->status;
-        outcome_note(o, check_that(strcmp(s->version, CTL_VERSION) == 0), s->host, "%s",
+        outcome_note(o, check_that(strcmp(s->version, MAILQUORUM_VERSION) == 0), s->host, "%s",
                      s->version);
     }
 }

@@ -9,9 +9,9 @@
 
 #include "base/clock.h"
 #include "base/suggestion.h"
+#include "ctl/client/config.h"
 #include "ctl/client/fleet.h"
 #include "ctl/client/journal.h"
-#include "ctl/cluster/config.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/copy.h"
 #include "ctl/mail/queue_read.h"

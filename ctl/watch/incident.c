@@ -12,9 +12,9 @@
 
 #include "base/clock.h"
 #include "ctl/cli/moment.h"
+#include "ctl/client/config.h"
 #include "ctl/client/event_feed.h"
 #include "ctl/client/journal.h"
-#include "ctl/cluster/config.h"
 #include "ctl/cluster/status.h"
 #include "ctl/mail/home.h"
 #include "ctl/mail/store.h"

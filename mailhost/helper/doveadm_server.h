@@ -11,10 +11,10 @@
 
 #include <sys/types.h>
 
+#include "base/spawn.h"
 #include "mailhost/helper/dsync_order.h"
 
 #define ANSWER_MAX (4u * 1024u * 1024u)
-#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 /* A younger connection has Dovecot's present settings. And an idle one gives its process back. */
 #define SERVER_CONNECTION_MS 60000

@@ -72,6 +72,7 @@ void verdict_view_fill(struct verdict_view *v, const struct observation *o, Mq__
     v->message.summary = v->verdict.summary;
     v->message.summary_severity = v->verdict.summary_severity;
     v->message.mail_told = v->verdict.mail_told;
+    v->message.step = v->verdict.step;
     v->message.reminder = v->verdict.reminder;
     fill_findings(v, o);
     if (o->quorum) {

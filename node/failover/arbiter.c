@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "node/data/cluster_config.h"
+#include "node/data/user_rule.h"
 #include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/net/link.h"
@@ -324,6 +325,7 @@ void arbiter_explain(const struct arbiter *a, struct arbiter_view *room, Mq__Sta
     pairs_read(s->cluster_config->settings, &s->self->layout->cluster, &all);
     status->mode = s->cluster_config->mode;
     status->paused = s->cluster_config->paused;
+    status->hosts_claim_users = user_rules_trust_hosts(&s->cluster_config->user_shards);
     status->pairs = room->pointers;
     status->alone = room->alone;
     status->n_alone = cluster_config_items(&s->cluster_config->alone, room->alone);

@@ -1,6 +1,7 @@
 #include "node/health/mail.h"
 
 #include "base/text.h"
+#include "node/health/setup.h"
 #include "proto/record_age.h"
 
 static void set_kind(struct finding *f, enum finding_kind kind, enum severity severity)
@@ -50,8 +51,10 @@ static void once(const Mq__StatusView *v, const struct mail_sums *sums, struct f
     sentence_add(&s,
                  alone == NULL ? "clusterctl copy status shows how far the copying is, and "
                                  "clusterctl report lost-site %s lists this mail"
-                               : "let mailfeed copy the mail to another site: clusterctl copy pair "
-                                 "--plan. clusterctl report lost-site %s lists it",
+                 : !setup_can_pair(v)
+                     ? SETUP_SECOND_SITE ". clusterctl report lost-site %s lists this mail"
+                     : "let mailfeed copy the mail to another site: clusterctl copy pair "
+                       "--plan. clusterctl report lost-site %s lists it",
                  text_word((alone != NULL ? alone : waits_longest(sums))->site, "SITE"));
 }
 
@@ -65,9 +68,9 @@ static void uncounted(const Mq__StatusView *v, const struct mail_sums *sums, str
                      : !feeds    ? "no mail host reports now"
                                  : "it is not known now how much mail is held, or exists at one "
                                    "site only");
-    if (sums->whole || !feeds) {
+    if (!feeds) {
         finding_next(f, &s);
-        sentence_add(&s, "install mailfeed on your mail hosts, and give each user a shard");
+        sentence_add(&s, "start mailfeed on your mail hosts: clusterctl join does that");
     }
 }
 

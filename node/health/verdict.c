@@ -14,6 +14,7 @@
 #include "node/health/homes.h"
 #include "node/health/leaders.h"
 #include "node/health/mail.h"
+#include "node/health/setup.h"
 #include "proto/words.h"
 
 static void headline(struct verdict *v)
@@ -153,4 +154,9 @@ void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struc
     v->whole = sums.whole && v->findings.left_out == 0;
     v->reminder = reminder_of(&v->findings);
     summarize(v, view, &sums);
+    struct sentence step;
+    sentence_init(&step, v->step, sizeof(v->step));
+    if (v->summary_severity <= SEVERITY_BLUE && v->reminder == 0 && sums.whole) {
+        setup_judge(o, view, &sums, &step);
+    }
 }

@@ -17,6 +17,7 @@ struct verdict {
     struct finding mail;
     bool mail_told;    /* the summary reports `mail` as a finding */
     unsigned reminder; /* findings.items[reminder - 1] is a further one for the operator */
+    char step[FINDING_TEXT_SIZE]; /* node/health/setup.h; "" while a finding comes first */
     bool whole; /* a quorum confirms it, all shards are counted, and no finding is left out */
     char summary[1024]; /* the first line of `status`; cleaned */
     enum severity summary_severity;

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Checks what debian/mailquorumd.postrm does at a purge, for each location of the data and each
 # answer. The script runs in a private root directory. A fake debconf gives the answer, and a fake
-# userdel only records its call. `./test.sh mail/packages` purges real packages.
+# userdel only records its call. `./test.sh release/first-hour` purges real packages.
 source "$(dirname "$0")/lib/house.bash"
 
 root=$(mktemp -d)

@@ -191,6 +191,66 @@ static void nobody_there_is_said_as_text_and_as_json(void)
              EXIT_UNREACHABLE);
 }
 
+#define MACHINES "clusterctl init --host bj=mx1.test@10.0.0.1 --host sh=mx2.test@10.0.0.2"
+
+static bool exists(const char *name)
+{
+    char path[300];
+    snprintf(path, sizeof(path), "%s/%s", dir, name);
+    return access(path, F_OK) == 0;
+}
+
+static void each_of_three_machines_gets_its_own_keys_and_no_others(void)
+{
+    CHECK_EQ(run(MACHINES " --witness wit1.test --spare --out %/m"), EXIT_HEALTHY);
+    CHECK(file_has("m/topology.ini", "address = wit1.test:7410\n"));
+    CHECK_EQ(run("clusterctl join %/m/mx2.join --out %/mx2"), EXIT_HEALTHY);
+    CHECK(file_has("mx2/mailfeed.conf", "hosts = sh=mx2.test@10.0.0.2\nhosts = bj=mx1.test@10"));
+    CHECK(exists("mx2/log.key") && exists("mx2/host.key") && exists("mx2/console.key"));
+    CHECK(!exists("mx2/operator.key") && !exists("mx2/ca.key"));
+    CHECK_EQ(run("clusterctl join %/m/wit1.join --out %/wit1"), EXIT_HEALTHY);
+    CHECK(exists("wit1/node.key"));
+    CHECK(!exists("wit1/log.key") && !exists("wit1/host.key") && !exists("wit1/console.key"));
+}
+
+static void a_join_can_be_repeated_but_not_with_another_file(void)
+{
+    char path[300];
+    snprintf(path, sizeof(path), "%s/mx2/data", dir);
+    CHECK_EQ(mkdir(path, 0700), 0);
+    file_put("mx2/data/identity", "x");
+    file_put("mx2/mailfeed.conf", "; edited\n");
+    CHECK_EQ(run("clusterctl join %/m/mx2.join --out %/mx2"), EXIT_HEALTHY);
+    CHECK(file_has("mx2/mailfeed.conf", "; edited\n"));
+    CHECK_EQ(run("clusterctl join %/m/mx1.join --out %/mx2"), EXIT_REFUSED);
+    CHECK(strstr(said, "has the data of a node") != NULL);
+    CHECK_EQ(run(MACHINES " --witness wit1.test --out %/other"), EXIT_HEALTHY);
+    CHECK_EQ(run("clusterctl join %/other/wit1.join --out %/wit1"), EXIT_REFUSED);
+    CHECK(strstr(said, "has other keys") != NULL);
+    CHECK(run("clusterctl join %/m/bootstrap.pb --out %/wit1") != EXIT_HEALTHY);
+}
+
+static void wrong_machines_are_refused_before_the_first_file(void)
+{
+    CHECK_EQ(run(MACHINES " --out %/no"), EXIT_USAGE);
+    CHECK_EQ(run(MACHINES " --witness 10.0.0.2 --out %/no"), EXIT_USAGE);
+    CHECK_EQ(run(MACHINES " --witness w\n[node --out %/no"), EXIT_USAGE);
+    CHECK_EQ(run("clusterctl init --host localhost --host b@10.0.0.2 --witness w --out %/no"),
+             EXIT_USAGE); /* no other machine could dial its address */
+    CHECK_EQ(run("clusterctl init --host s=a@10.0.0.1 --host s=b@10.0.0.2 --witness w --out %/no"),
+             EXIT_USAGE);
+    CHECK(!exists("no"));
+}
+
+static void hosts_with_one_certificate_name_get_two_names(void)
+{
+    CHECK_EQ(
+        run("clusterctl init --host mail.test@10.0.0.1 --host mail.test@10.0.0.2 --witness ::3 "
+            "--out %/same"),
+        EXIT_HEALTHY);
+    CHECK(exists("same/mx1.join") && exists("same/mx2.join") && exists("same/witness.join"));
+}
+
 CHECK_MAIN
 {
     CHECK(mkdtemp(dir) != NULL);
@@ -203,6 +263,10 @@ CHECK_MAIN
              "[shard mail-1]\npreference = beijing shanghai\n");
     RUN(init_makes_what_each_node_needs_and_no_more);
     RUN(init_never_writes_over_anything);
+    RUN(each_of_three_machines_gets_its_own_keys_and_no_others);
+    RUN(a_join_can_be_repeated_but_not_with_another_file);
+    RUN(wrong_machines_are_refused_before_the_first_file);
+    RUN(hosts_with_one_certificate_name_get_two_names);
     RUN(no_ca_is_made_where_another_user_may_write);
     RUN(certificates_are_issued_for_whom_they_say);
     RUN(usage_and_configuration_have_their_exit_codes);

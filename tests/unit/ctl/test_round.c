@@ -1,6 +1,6 @@
 /* Tests how a round shares its time. Silent nodes do not use it up, and the round waits for no node
  * beyond its end. */
-#include "ctl/client/round.h"
+#include "ctl/model/round.h"
 
 #include "tests/lib/check.h"
 

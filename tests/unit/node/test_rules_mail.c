@@ -123,9 +123,12 @@ static void the_oldest_message_and_the_age_of_the_record_decide(void)
 
 static void mail_without_a_partner_is_yellow_at_once(void)
 {
+    static Mq__StoreFacts facts = MQ__STORE_FACTS__INIT;
     begin();
     CHECK_EQ(judge_all()->mail.severity, SEVERITY_YELLOW);
-    CHECK(strstr(w.verdict.mail.next, "copy pair") != NULL);
+    CHECK(strstr(w.verdict.mail.next, "start mailfeed at a second site") != NULL);
+    m.statuses[0].facts = m.statuses[1].facts = &facts;
+    CHECK(strstr(judge_all()->mail.next, "copy pair") != NULL);
 }
 
 static void held_deletions_of_all_shards_are_one_red_finding_with_names(void)

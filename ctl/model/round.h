@@ -1,7 +1,7 @@
 /* A round asks each of several nodes once, within one deadline. A few silent nodes must leave time
  * for the node that answers. Pure. */
-#ifndef MQ_CTL_CLIENT_ROUND_H
-#define MQ_CTL_CLIENT_ROUND_H
+#ifndef MQ_CTL_MODEL_ROUND_H
+#define MQ_CTL_MODEL_ROUND_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* Halves: the first, which answered last time, is given the most. */
-#include "ctl/client/round.h"
+#include "ctl/model/round.h"
 
 #define LATE_MS_MAX 300u
 
