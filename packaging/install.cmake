@@ -47,7 +47,8 @@ add_custom_target(examples ALL DEPENDS ${examples})
 file(GLOB topologies CONFIGURE_DEPENDS packaging/examples/*.ini)
 install(FILES ${examples} ${topologies} DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 
+# README.md is here the index of docs/, and not the page at the top of the sources.
 file(GLOB documents CONFIGURE_DEPENDS docs/*.md)
-install(FILES ${documents} README.md SECURITY.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES ${documents} SECURITY.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 install(FILES packaging/man/mq-replay.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)

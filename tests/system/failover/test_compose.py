@@ -1,7 +1,7 @@
-"""The lab in containers starts as README.md says, and loses no mail in any situation. Needs Docker.
+"""The lab starts as docker/README.md says, and loses no mail in any situation. Needs Docker.
 
 The small size puts the programs of the build into the images. The full size compiles them there, as
-the line of README.md does, and runs all situations of docker/failover-test three times.
+the line of that page does, and runs all situations of docker/failover-test three times.
 """
 import json
 import re
@@ -47,8 +47,8 @@ def test_the_docker_compose_of_debian_13_reads_the_file(run, image_tag):
 @pytest.mark.container
 @pytest.mark.seconds(800, full=3000)
 def test_the_readme_starts_the_lab_and_all_situations_pass(run, build, full, image_tag):
-    section = (TOP / "README.md").read_text().split("## A lab in containers")[1].split("\n## ")[0]
-    start, status = re.findall(r"^    (.*?) +#", section, re.MULTILINE)
+    page = (TOP / "docker/README.md").read_text()
+    start, status = re.findall(r"^    (.*?) +#", page, re.MULTILINE)
     if not full:
         start = start.replace("docker/build", f"docker/build --prebuilt {build.release}")
     own_lab = {"COMPOSE_PROJECT_NAME": f"mq{image_tag}", "LAB_IMAP": "", "LAB_MX_BEIJING": "",
