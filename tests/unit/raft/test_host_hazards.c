@@ -1,6 +1,6 @@
 /* Tests hazards of checkpoints, snapshots and restarts of one shard, with the toy state machine of
  * host_world.h. The comment at each rule in raft/shard*.c says what the rule prevents.
- * tests/system/cluster/hazards.sh takes the rules out one by one. */
+ * tests/system/cluster/test_hazards.py takes the rules out one by one. */
 #include "proto/peer.pb-c.h"
 #include "tests/unit/raft/host_world.h"
 

@@ -1,7 +1,7 @@
 /* Tests hazards K0, K2 and K3 at the db. The db starts exactly at the checkpoint whose
  * transaction was pinned. A snapshot matches the description from its source. An unfinished
- * environment does not count as one. tests/system/cluster/hazards.sh takes each rule out and checks
- * that these tests fail. */
+ * environment does not count as one. tests/system/cluster/test_hazards.py takes each rule out and
+ * checks that these tests fail. */
 #include "tests/unit/storage/db_rig.h"
 
 static void rewrite(struct rig *r, unsigned rounds)
