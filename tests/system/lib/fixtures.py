@@ -14,6 +14,7 @@ from lib.lab import Lab
 from lib.ledger import Ledger
 from lib.link import Link
 from lib.machines import Machines
+from lib.members import Members
 from lib.sites import Sites
 
 
@@ -37,6 +38,11 @@ def cluster(request, lab):
     yield cluster
     if request.session.testsfailed > failed_before:
         cluster.show_status()
+
+
+@pytest.fixture
+def members(cluster, full):
+    return Members(cluster, full)
 
 
 @pytest.fixture
