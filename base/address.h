@@ -12,9 +12,9 @@ bool address_split(const char *address, char *out_host, size_t host_size, char *
                    size_t port_size);
 /* Where the address begins in NAME@host:port. NULL: the text has another form. */
 const char *address_behind_name(const char *text);
-/* Has it only the characters of a name in DNS or in /etc/hosts, and a length that we can hold? */
+/* True if the text has only the characters of a host name, and at most 100 of them. */
 bool address_is_host_name(const char *text);
-/* Is this IPv4 address one of this machine? It asks the kernel. */
+/* Asks the kernel whether this IPv4 address belongs to this machine. */
 bool address_is_own(const char *ipv4);
 
 #endif

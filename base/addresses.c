@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-/* Ports are equal: all are addresses of one host:port. */
+/* The ports need no comparison, because all addresses come from one host:port. */
 static bool same(const struct sockaddr *a, const struct sockaddr *b)
 {
     const union network_address *x = (const void *)a, *y = (const void *)b;

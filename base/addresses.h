@@ -25,9 +25,9 @@ struct addresses {
     unsigned n;
 };
 
-/* Replaces them. If the first one is still among them, it stays the first. */
+/* Replaces the addresses. If the first one is among the new ones, it stays the first. */
 void addresses_set(struct addresses *a, const struct addrinfo *found);
-/* The next round begins with this one. */
+/* The next round begins with this address. */
 void addresses_answered(struct addresses *a, const struct sockaddr *which);
 /* The address to dial after `tried` others of this round, and how long to wait for its answer: an
  * equal share of left_ms. NULL: each has been tried. */

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* May somebody who has `own` of the `used` slots take `more`? */
+/* True if a certificate that has `own` of the `used` slots may take `more`. */
 static inline bool allowance_allows(uint64_t own, uint64_t used, uint64_t max, uint64_t more)
 {
     return more == 0 || (used < max && own <= max - used && more <= max - used - own);
@@ -23,7 +23,7 @@ enum allowance_table {
     ALLOWANCE_ITEMS, /* of mail queues */
     ALLOWANCE_TABLES,
     ALLOWANCE_MAILBOXES = ALLOWANCE_TABLES, /* of one user */
-    ALLOWANCE_USERS                         /* whom this certificate reported first */
+    ALLOWANCE_USERS                         /* users that this certificate reported first */
 };
 
 #endif

@@ -48,7 +48,7 @@ enum status buffer_reserve(struct buffer *b, size_t more, uint8_t **out_at)
 enum status buffer_append(struct buffer *b, const void *data, size_t size)
 {
     if (size == 0) {
-        return OK; /* of a buffer that has no memory yet there is no place to name */
+        return OK; /* the buffer may have no memory yet, and memcpy() takes no NULL */
     }
     uint8_t *at;
     enum status s = buffer_reserve(b, size, &at);

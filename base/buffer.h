@@ -15,7 +15,7 @@ struct bytes {
     size_t size;
 };
 
-/* A buffer that grows up to a maximum. A zeroed buffer is empty and has no maximum (SIZE_MAX). */
+/* A buffer that grows up to a maximum. A zeroed buffer is empty and has no maximum. */
 struct buffer {
     uint8_t *data;
     size_t size;

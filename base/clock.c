@@ -1,4 +1,3 @@
-/* The system's clocks. */
 #include "base/clock.h"
 
 #include <time.h>

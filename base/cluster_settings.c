@@ -1,4 +1,3 @@
-/* The table of cluster settings, and its look-ups. */
 #include "base/cluster_settings.h"
 
 #include <string.h>
@@ -148,7 +147,7 @@ enum status cluster_setting_check(const struct cluster_setting *s, const char *v
         return error_set(e, STATUS_TOO_BIG, "%s.%s has room for %d bytes. Use shorter names",
                          s->row.section, s->row.key, SETTING_TEXT_MAX - 1);
     }
-    list->n = 0; /* the default gives way */
+    list->n = 0; /* the value replaces the default */
     enum status status = setting_parse(&s->row, value, out, e);
     for (unsigned i = 0; status == OK && i < list->n; i++) {
         const char *is = strchr(list->items[i], '=');

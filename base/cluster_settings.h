@@ -36,7 +36,7 @@ struct cluster_settings {
     int mode;                        /* enum failover_mode of proto/states.h, less MODE_OBSERVE */
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;     /* STORE=TARGETS, or STORE=off */
-    struct setting_list takeovers, alone; /* these three: proto/queue_order.h */
+    struct setting_list takeovers, alone; /* these two and `emergency`: proto/queue_order.h */
     char emergency[SETTING_TEXT_MAX];
     struct setting_list mail_domains, mail_hosts;  /* for clusterctl doctor */
     char steps[INCIDENT_PHASES][SETTING_TEXT_MAX]; /* for clusterctl incident show */

@@ -5,8 +5,8 @@
  * clean, so a second sync would prove nothing. After a failure disk_replace_file() leaves the old
  * file as it was.
  *
- * Only a missing descriptor is waited for. Other threads close theirs within seconds, and a file
- * that can't be opened would cost a db its environment. */
+ * An open waits when the process has no free descriptor. Other threads close theirs within seconds,
+ * and a db loses its environment if it can't open a file. */
 #include "base/disk.h"
 
 #include <dirent.h>
@@ -291,7 +291,7 @@ enum status disk_replace_file(struct disk *d, const char *dir, const char *name,
     if (s != OK) {
         return s;
     }
-    s = disk_truncate(d, f, 0); /* what a crash left there */
+    s = disk_truncate(d, f, 0); /* a crash may have left an old file */
     if (s == OK) {
         s = disk_write(d, f, data, size, 0);
     }

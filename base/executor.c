@@ -14,8 +14,8 @@
 
 #define THREADS_MAX    7
 #define SCRUB_NICENESS 10
-#define QUERIES_US_MAX 5000u /* that done() of queries may take in one call */
-#define QUERIES_MAX    32u /* answers that wait for done(); then the threads that read wait, too */
+#define QUERIES_US_MAX 5000u /* for done() of all queries in one call */
+#define QUERIES_MAX    32u   /* finished queries; with more, the threads that read wait */
 
 struct lane_queue {
     pthread_mutex_t mutex;
@@ -33,7 +33,7 @@ struct executor_threads {
     unsigned threads_n;
     pthread_mutex_t finished_mutex;
     struct list finished[LANE_COUNT];
-    bool woken; /* the loop has not looked since */
+    bool woken; /* wake() was called, and the loop has not run since */
     bool stopping;
     unsigned queries_n; /* finished, and not yet completed */
     pthread_cond_t queries_taken;
@@ -73,7 +73,7 @@ static void *thread_main(void *p)
     _Atomic uint64_t *began_ms = arg->began_ms;
     free(arg);
     if (q == &e->lanes[LANE_SCRUB]) {
-        (void)setpriority(PRIO_PROCESS, 0, SCRUB_NICENESS); /* on Linux: of this thread */
+        (void)setpriority(PRIO_PROCESS, 0, SCRUB_NICENESS); /* on Linux: only this thread */
     }
     for (;;) {
         pthread_mutex_lock(&q->mutex);
@@ -120,7 +120,7 @@ static enum status start_thread(struct executor_threads *e, enum lane lane)
     sigfillset(&all);
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};
     for (unsigned i = 0; i < sizeof(faults) / sizeof(faults[0]); i++) {
-        sigdelset(&all, faults[i]); /* a blocked one would end the process without its handler */
+        sigdelset(&all, faults[i]); /* a blocked fault skips its handler */
     }
     pthread_sigmask(SIG_SETMASK, &all, &old);
     int rv = pthread_create(&e->threads[e->threads_n], NULL, thread_main, arg);
@@ -202,7 +202,7 @@ void executor_threads_complete(struct executor_threads *e)
     unsigned n = complete(e, &queries, clock_monotonic_us() + QUERIES_US_MAX);
     pthread_mutex_lock(&e->finished_mutex);
     e->queries_n -= n;
-    list_splice(&queries, &e->finished[LANE_READ]); /* the others stay in front of newer ones */
+    list_splice(&queries, &e->finished[LANE_READ]); /* the rest stays before newer queries */
     list_splice(&e->finished[LANE_READ], &queries);
     bool wake = !list_empty(&e->finished[LANE_READ]) && !e->woken;
     e->woken = e->woken || wake;

@@ -47,22 +47,22 @@ static inline void executor_submit(struct executor *e, enum lane lane, struct jo
     e->ops->submit(e, lane, j);
 }
 
-/* Real threads. `wake` is called from job threads when completions are waiting (node/ wires it to
- * uv_async_send); the loop then calls executor_threads_complete(). */
+/* Real threads. `wake` is called from job threads when completions are waiting (proto/net/loop.c
+ * uses uv_async_send); the loop then calls executor_threads_complete(). */
 struct executor_threads;
 /* Errors: NO_MEMORY. */
 enum status executor_threads_new(void (*wake)(void *arg), void *arg,
                                  struct executor_threads **out_e);
 struct executor *executor_threads_executor(struct executor_threads *e);
 /* Runs done() of finished jobs; call on the loop. Queries come last, and only for some
- * milliseconds: the others wait for the next call, which wake() asks for. A crowd of them would
- * otherwise hold up the log. */
+ * milliseconds: the others wait for the next call, which wake() asks for. Many queries would
+ * otherwise delay the log. */
 void executor_threads_complete(struct executor_threads *e);
 /* Jobs submitted and not yet completed. */
 unsigned executor_threads_pending(struct executor_threads *e);
 /* For how long the oldest job that runs on a thread of the lane has been running; 0 = none runs. */
 uint64_t executor_threads_busy_ms(struct executor_threads *e, enum lane lane);
-/* Waits for all running jobs, joins; completions that were not run are dropped. */
+/* Waits until the threads have run all jobs. It calls no more done(). */
 void executor_threads_free(struct executor_threads *e);
 
 /* An executor without threads, for programs without a loop (mq-replay, unit tests). They submit

@@ -1,6 +1,6 @@
 /* FNV-1a of 64 bits: for tables in memory, for plans and for small files of our own. Values are
- * stored and sent, so the function never changes. It does not withstand somebody who chooses the
- * bytes in order to make two hashes equal. Pure. */
+ * stored and sent, so the function never changes. An attacker can choose bytes that make two hashes
+ * equal. Pure. */
 #ifndef MQ_BASE_HASH_H
 #define MQ_BASE_HASH_H
 

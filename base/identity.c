@@ -1,4 +1,3 @@
-/* Ids and roles as text, and back. */
 #include "base/identity.h"
 
 void uuid_format(const struct uuid *u, char text[UUID_TEXT_SIZE])

@@ -97,7 +97,7 @@ static void put_text(struct line *l, const char *text, size_t size)
         char escape[8];
         uint32_t code = 0xfffd; /* stands for a byte that is no UTF-8 */
         size_t n = text_character(text, left, &code);
-        bool ends = code == ' ' || code == '"' || code == '\\'; /* a field without quotes */
+        bool ends = code == ' ' || code == '"' || code == '\\'; /* would end an unquoted field */
         if (n == 0 || text_hidden(code) || (ends && !l->quoted)) {
             snprintf(escape, sizeof(escape), "\\u%04x", (unsigned)(code & 0xffff));
             put(l, escape, 6);
@@ -173,5 +173,5 @@ void log_line(enum log_level level, const char *format, ...)
     }
     l.text[l.used++] = '\n';
     ssize_t written = write(STDERR_FILENO, l.text, l.used);
-    (void)written; /* a log line is not an error path */
+    (void)written; /* there is no place to report this failure */
 }

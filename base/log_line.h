@@ -1,9 +1,9 @@
 /* Structured log lines: event=peer.connected shard=3 peer=7 took_ms=41
  *
- * One line a fact an operator could act on; the event's name first, then values. Goes to stderr
- * (journald adds time and unit); with MQ_LOG_TIME set in the environment a time is put in front. If
- * stderr goes to the journal, the line has its priority, so that `journalctl -p warning` finds it.
- * A line is cut at 1,000 bytes.
+ * Each line has one fact on which an operator could act: the name of the event, then values. Lines
+ * go to stderr, and journald adds time and unit. If the environment has MQ_LOG_TIME, each line
+ * begins with the time. If stderr goes to the journal, the line has its priority, so that
+ * `journalctl -p warning` finds it. A line is cut at 1,000 bytes.
  *
  * A text that is put in with %s stays in its field, whoever chose it: quotes, backslashes and
  * hidden characters are escaped as in JSON (\" \\ \u000a), and blanks too where the field has no
@@ -18,7 +18,7 @@ void log_line_set_level(enum log_level level);
 /* Tests and the simulator take the lines away from stderr; NULL puts them back. */
 void log_line_set_sink(void (*sink)(void *arg, enum log_level level, const char *line), void *arg);
 
-/* Of printf it knows %s, %c, %d, %u and %x, with flags, width, precision, l, ll and z. */
+/* The format may have %s, %c, %d, %u and %x, with flags, width, precision, l, ll and z. */
 void log_line(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #define log_debug(...) log_line(LOG_LEVEL_DEBUG, __VA_ARGS__)

@@ -21,7 +21,7 @@ void man_text(FILE *out, const char *text);
 void man_item(FILE *out, const char *term, const char *text);
 /* A line that the reader types. Lines in a row stand below each other. */
 void man_code(FILE *out, const char *line);
-/* "clusterctl(1)", in this order; NULL ends. */
+/* pages: names such as "clusterctl(1)". The list ends with NULL. */
 void man_see_also(FILE *out, const char *const *pages);
 /* Describes every key of a configuration file: section, meaning, default and range. */
 void man_settings(FILE *out, const struct setting *table, size_t n);

@@ -1,4 +1,3 @@
-/* Reports a broken must(), and ends the process. */
 #include "base/must.h"
 
 #include <stdio.h>

@@ -29,7 +29,7 @@ struct program {
 };
 
 void program_usage(const struct program *p, FILE *out);
-/* Section 8, and section 5 of its configuration file. */
+/* These write the manual page of the program (section 8) and of its configuration file (5). */
 void program_man(const struct program *p, const char *version, FILE *out);
 void program_man_file(const struct program *p, const char *version, FILE *out);
 

@@ -1,5 +1,4 @@
-/* Random numbers as a table of functions: the system's for daemons, a seeded sequence for
- * simulations. */
+/* Random numbers. Daemons get them from the system; simulations use a seeded sequence. */
 #ifndef MQ_BASE_RANDOM_H
 #define MQ_BASE_RANDOM_H
 

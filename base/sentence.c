@@ -74,7 +74,7 @@ const char *time_format(uint64_t unix_ms, char text[TIME_TEXT_SIZE])
     return text;
 }
 
-/* The rules may not call gmtime_r(). This is Howard Hinnant's civil_from_days(): its years begin in
+/* Pure code may not call gmtime_r(). This is Howard Hinnant's civil_from_days(): its years begin in
  * March, and an era has 400 years. */
 const char *date_format(uint64_t unix_ms, char text[DATE_TEXT_SIZE])
 {

@@ -10,7 +10,7 @@
 struct sentence {
     char *text;
     size_t size, used; /* used < size, without the NUL */
-    bool cut;          /* it did not fit, and takes no more */
+    bool cut;          /* the text was too long; sentence_add() adds no more */
 };
 
 /* size > 0. */

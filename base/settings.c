@@ -282,7 +282,7 @@ static void section_seen(struct walk *w, const char *start, size_t n)
     const char *end = memchr(start, ']', n);
     struct error e = {0};
     if (end == NULL) {
-        return; /* inih will say so */
+        return; /* inih reports this mistake */
     }
     if ((size_t)(end - start) > sizeof(section)) {
         (void)error_set(&w->error, STATUS_TOO_BIG, "the section's name is longer than %zu bytes",
@@ -413,7 +413,7 @@ static enum status load_each(void *arg, const char *section, const char *key, co
     }
     if (*seen == 0 && row->type == SETTING_TYPE_LIST) {
         memset((char *)l->out + row->offset, 0,
-               sizeof(struct setting_list)); /* the default gives way */
+               sizeof(struct setting_list)); /* the file replaces the default */
     }
     *seen = line;
     return setting_parse(row, value, l->out, e);

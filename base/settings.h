@@ -37,7 +37,7 @@
 #define SETTING_ITEM_MAX        160
 
 enum setting_type {
-    SETTING_TYPE_STRING,   /* char[size]; not empty */
+    SETTING_TYPE_STRING,   /* char[size] */
     SETTING_TYPE_BYTES,    /* uint64_t; 512, 64KB, 10GB: units of 1024 */
     SETTING_TYPE_DURATION, /* uint64_t milliseconds; 200ms, 5s, 3m, 2h, 1d */
     SETTING_TYPE_INTEGER,  /* uint64_t */

@@ -1,4 +1,3 @@
-/* Names and texts of the status codes, and the translation of errno. */
 #include "base/status.h"
 
 #include <errno.h>

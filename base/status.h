@@ -67,13 +67,12 @@ enum status {
 const char *status_text(enum status s);
 /* The name in messages and JSON, such as "NOT_LEADER". */
 const char *status_name(enum status s);
-/* Something is missing that may come back, such as disk space. Nothing is broken, so the caller
- * tries again. */
+/* True if disk space or memory is missing. Nothing is broken, so the caller tries again. */
 static inline bool status_passes(enum status s)
 {
     return s == STATUS_NO_SPACE || s == STATUS_NO_MEMORY;
 }
-/* errno -> status. */
+/* An errno without a status of its own becomes IO. */
 enum status status_from_errno(int err);
 
 #endif

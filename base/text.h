@@ -16,8 +16,8 @@ size_t text_character(const char *at, size_t left, uint32_t *out_code);
 bool text_hidden(uint32_t code);
 /* Replaces each hidden character, and each byte that is not UTF-8, by a question mark. In place. */
 void text_clean(char *text);
-/* For a sentence that did not fit into its `size` bytes, and fills them. Then it ends with its last
- * whole word and "...". Very short texts stay as they are. */
+/* Ends a sentence that has overflowed its `size` bytes with its last whole word and "...". A very
+ * short text stays as it is. */
 void text_cut(char *text, size_t size);
 /* As snprintf, for sentences and names that people read: text_cut() ends what does not fit. */
 void text_format(char *out, size_t size, const char *format, ...)
@@ -26,8 +26,8 @@ void text_format_list(char *out, size_t size, const char *format, va_list args);
 /* Returns the name if a shell takes it for one plain word and not for an option, otherwise the
  * placeholder. Use it for every command that a message shows. */
 const char *text_word(const char *name, const char *placeholder);
-/* For sentences. Returns a plain word as it is. Any other name is cleaned, quoted, and cut with
- * "..." if it is long; it is then in `out`. */
+/* Prepares a name for a sentence. A plain word is returned as it is. Any other name is cleaned,
+ * quoted, and cut with "..." if it is long; it is then in `out`. */
 #define TEXT_NAME_SIZE 140
 const char *text_name(const char *name, char out[TEXT_NAME_SIZE]);
 

@@ -1,4 +1,4 @@
-/* Apart from text.c, because what replicas compute alike may not use the C library's formats. */
+/* These functions are not in text.c, because apply uses that file and may not call printf. */
 #include "base/text.h"
 
 #include <stdarg.h>
