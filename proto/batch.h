@@ -32,7 +32,7 @@
 #define BATCH_HEADER_SIZE      64u
 #define BATCH_ITEM_HEADER_SIZE 32u
 #define BATCH_COMMANDS_MAX     4095u
-#define BATCH_BYTES_MAX        (64u * 1024u) /* when an entry closes */
+#define BATCH_BYTES_MAX        (64u * 1024u) /* an entry closes at this size */
 #define BATCH_AUTHORS_MAX      64u           /* different ones in an entry */
 #define COMMAND_BYTES_MAX \
     (1024u * 1024u) /* one command; alone in its entry when over BATCH_BYTES_MAX */

@@ -95,7 +95,7 @@ static uint64_t id_choose(struct client *c)
 {
     do {
         c->next_id++;
-    } while (*slot_of(c, c->next_id) != NULL); /* ends: fewer requests than slots */
+    } while (*slot_of(c, c->next_id) != NULL); /* there are fewer requests than slots */
     return c->next_id;
 }
 
@@ -259,7 +259,7 @@ static enum status requests_send(struct client *c)
     if (s != OK) {
         return s;
     }
-    mark_sent(c); /* also those whose bytes are still in the rest: unknown is the careful answer */
+    mark_sent(c); /* also those that still wait in `plain`: UNKNOWN is the safe answer */
     c->plain_at += n;
     if (c->plain_at == c->plain.size) {
         buffer_clear(&c->plain);
@@ -366,7 +366,7 @@ static enum status on_response(struct client *c, const struct frame *f)
         return fail(c, STATUS_MALFORMED, "the node sent a malformed answer");
     }
     struct client_request *r = *slot_of(c, h->id);
-    if (r != NULL && r->header.id == h->id && r->sent) { /* else it is late: its request is over */
+    if (r != NULL && r->header.id == h->id && r->sent) { /* else its request has timed out */
         r->outcome = h->outcome;
         r->status = h->status < STATUS_COUNT ? (enum status)h->status : STATUS_INTERNAL;
         r->response = h;
@@ -451,7 +451,7 @@ enum status client_receive(struct client *c, uint64_t now_ms, const uint8_t *dat
     if (client_met_witness(c)) {
         return fail(c, STATUS_CLOSED, "it is a witness, and only data nodes are believed");
     }
-    enum status parsed = frames_read(c); /* what came before a failure counts */
+    enum status parsed = frames_read(c); /* frames before a TLS failure are valid */
     if (s != OK && parsed == OK) {
         return fail(c, s, tls_error_text(c->tls));
     }

@@ -87,9 +87,9 @@ uint64_t client_deadline_ms(const struct client *c);
 void client_tick(struct client *c, uint64_t now_ms);
 void client_disconnected(struct client *c, const char *why);
 bool client_ready(const struct client *c); /* hellos exchanged */
-/* An answer has an outcome, and a refusal has its reason. */
+/* True if the answer has an outcome, and a status for each outcome but APPLIED. */
 bool client_outcome_ok(const Mq__ResponseHeader *h);
-/* The other side has the certificate of a witness. Nothing that it says is read. */
+/* True if the other side has the certificate of a witness. The client then reads no frame of it. */
 bool client_met_witness(const struct client *c);
 
 #endif

@@ -15,10 +15,8 @@
 #define FRAME_HEAD_SIZE   8u
 #define FRAME_HEADER_MAX  60000u
 #define FRAME_PAYLOAD_MAX (4u * 1024u * 1024u)
-#define WIRE_VERSION      6u /* N and N+1 understand each other, but: */
-#define WIRE_VERSION_PEER \
-    6u /* the oldest whose nodes this one understands; raised when messages
-                                between nodes change so that the release before can't read them */
+#define WIRE_VERSION      6u /* versions N and N+1 understand each other */
+#define WIRE_VERSION_PEER 6u /* the oldest version that another node may have */
 
 enum frame_kind {
     FRAME_PEER_HELLO = 1,
@@ -30,9 +28,9 @@ enum frame_kind {
     FRAME_PING = 7,
     FRAME_PONG = 8,
     FRAME_PEER_VIEW = 9,
-    FRAME_FORWARD = 10,
+    FRAME_FORWARD = 10, /* these two: header and payload as between a client and a node */
     FRAME_FORWARD_RESPONSE = 11,
-    FRAME_HINT = 12,       /* RequestHeader / ResponseHeader between peers; payload as theirs */
+    FRAME_HINT = 12,       /* header: Event, passed on to the other nodes */
     FRAME_FEED = 13,       /* payload: FeedView, passed on to the other nodes */
     FRAME_MARKS = 14,      /* raft/message.h */
     FRAME_MAIL_BEGIN = 15, /* proto/feed.proto; payload of DATA: what Dovecot says */

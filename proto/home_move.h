@@ -14,8 +14,9 @@ static inline bool home_move_is_planned(uint32_t stage)
     return stage == MOVE_WAITS || stage == MOVE_RELEASED;
 }
 
-/* Would an order to move a user change nothing? is_aim: the order names the user's next home, or
- * the home of a user without one. A failover ends a repair, and takes the place of a switchover. */
+/* True if an order to move a user would change nothing. is_aim: the order names the user's next
+ * home, or the home of a user without one. A failover ends a repair, and takes the place of a
+ * switchover. */
 static inline bool home_move_is_ordered(bool is_aim, uint32_t stage, bool repairs, bool planned)
 {
     return is_aim && (planned || (!repairs && stage == MOVE_FORCED));

@@ -1,4 +1,4 @@
-/* Questions to a layout of the cluster (mq.Layout). */
+/* Look-ups in a layout of the cluster (mq.Layout). */
 #ifndef MQ_PROTO_LAYOUT_H
 #define MQ_PROTO_LAYOUT_H
 
@@ -11,10 +11,10 @@ Mq__LayoutShard *layout_shard(const Mq__Layout *f, shard_id shard);
 Mq__LayoutMember *layout_member(const Mq__LayoutShard *shard, node_id node);
 /* True when a node of this name was removed once. */
 bool layout_had_node(const Mq__Layout *f, const char *name);
-#define LAYOUT_RECOVERIES_MAX 16u /* that a layout remembers */
+#define LAYOUT_RECOVERIES_MAX 16u /* the most ids in Layout.recovered_from */
 /* True when this cluster has taken the place of that one. */
 bool layout_succeeds(const Mq__Layout *f, ProtobufCBinaryData cluster_id);
-/* For its ids. */
+/* Compares two ids of a layout. */
 bool binary_equal(ProtobufCBinaryData a, ProtobufCBinaryData b);
 
 #endif

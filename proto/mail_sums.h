@@ -10,7 +10,7 @@
 #include "proto/api.pb-c.h"
 
 #define MAIL_SUMS_MAX 128u /* sites, and stores; the last sum takes all further ones */
-/* A feed that sends less waits for something else than the link, so bytes do not tell the time. */
+/* A slower feed is not limited by the link, so its rate gives no estimate. */
 #define MAIL_ETA_BYTES_PER_S_MIN 4096u
 
 struct mail_sum { /* the fields of mq.SiteHolding, over all shards */
@@ -51,7 +51,7 @@ static inline const char *mail_sums_third(const Mq__FeedStatus *f)
  * longer waits there when any two stores have it. */
 struct copy_lag {
     uint64_t users, ms; /* as the feeds of the other stores say; ms is of the oldest change */
-    uint64_t messages;  /* that it lacks at least, as the record says */
+    uint64_t messages;  /* it lacks at least so many, as the record says */
 };
 struct copy_lag mail_sums_lag(const Mq__StatusView *v, const char *store);
 

@@ -16,7 +16,7 @@
 #define HOST_RENEW_MS  1000u
 #define PAIR_WAIT_MS   15000u /* covers a lease, the watchdog of the guard, and the kill */
 #define PAIR_SILENT_MS 5000u  /* after so long a host is lost */
-#define PAIR_SICK_MS   30000u /* the same for a host that still speaks, and serves nobody */
+#define PAIR_SICK_MS   30000u /* the same for a host that still asks, but serves no user */
 
 /* These numbers travel: only append. */
 enum pair_stage {
@@ -25,7 +25,7 @@ enum pair_stage {
     PAIR_ARMED,
     PAIR_REFUSED, /* the lost host gets no lease. Its partner waits PAIR_WAIT_MS */
     PAIR_TAKEN,   /* the lost host is fenced. The shards get the order to move its users */
-    PAIR_MOVED,   /* they have it. The lost host must get its map before it serves again */
+    PAIR_MOVED,   /* The shards have the order. The lost host needs its map to serve again */
     PAIR_STAGES
 };
 

@@ -1,6 +1,6 @@
-/* Would the loss of a site cost mail that Postfix has accepted? The answer comes from the last
- * status of each feed (mq.HostShadows), and from the times in which the record has a host as alone.
- * `status`, the loss report, the metrics and the doctor all ask here. Pure. */
+/* Judges whether the loss of a site would cost mail that Postfix has accepted. The answer comes
+ * from the last status of each feed (mq.HostShadows), and from the times in which the record has a
+ * host as alone. `status`, the loss report, the metrics and the doctor all ask here. Pure. */
 #ifndef MQ_PROTO_QUEUE_COVER_H
 #define MQ_PROTO_QUEUE_COVER_H
 
@@ -25,7 +25,7 @@ struct queue_cover {
 
 /* v: feeds_judge() has seen it. site: the one that is lost; NULL for any one site. */
 struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site);
-/* "No accepted mail would be lost, ...", without the full stop. */
+/* Adds one sentence about the state, without the full stop. */
 void queue_cover_text(const struct queue_cover *c, struct sentence *out_s);
 /* For programs: "off", "unknown", "gaps", "so_far" or "promised". */
 const char *queue_cover_name(enum cover_state state);

@@ -1,5 +1,5 @@
-/* What the directory has about shadows (docs/design/shadows.md). Each is an item STORE=VALUE of a
- * setting of the cluster. Pure.
+/* The settings of the cluster about shadows (docs/design/shadows.md). Their items have the form
+ * STORE=VALUE. Pure.
  *
  *   queue.takeover   NUMBER/WHAT     the partner replays the shadows of this store's host
  *   queue.alone      SINCE[-UNTIL]   this store's host accepts mail without a second shadow */
@@ -24,7 +24,7 @@ struct queue_order {
 };
 
 struct queue_order queue_order_decode(const char *value);
-/* The whole setting, with a new order for this store. false: it is too long. */
+/* Writes the whole setting, with a new order for this store. false: it is too long. */
 bool queue_order_put(const struct setting_list *orders, const char *store, unsigned takes,
                      uint64_t wall_ms, char out[SETTING_TEXT_MAX]);
 
@@ -37,7 +37,7 @@ static inline bool alone_time_lasts(struct alone_time t)
 {
     return t.since_ms != 0 && t.until_ms == 0;
 }
-/* The whole setting, with this time for the store. false: it is too long. */
+/* Writes the whole setting, with this time for the store. false: it is too long. */
 bool alone_time_put(const struct setting_list *times, const char *store, struct alone_time t,
                     char out[SETTING_TEXT_MAX]);
 

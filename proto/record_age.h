@@ -1,7 +1,7 @@
-/* How old is what the record knows of a store? The record has all that the store held at its
- * position (mailhost/mailbox/position.h). Of later mail it may know nothing. So every count from
- * the record has this age. A count is not known when the age is over copy.delay_max, or when the
- * store's feed or Dovecot is silent. The node's verdict and the plans both ask here. Pure. */
+/* The age of the record's facts about a store. The record has all that the store held at its
+ * position (mailhost/mailbox/position.h). It may lack later mail. So every count from the record
+ * has this age. A count is not known when the age is over copy.delay_max, or when the store's feed
+ * or Dovecot is silent. The node's verdict and the plans both ask here. Pure. */
 #ifndef MQ_PROTO_RECORD_AGE_H
 #define MQ_PROTO_RECORD_AGE_H
 
@@ -9,7 +9,7 @@
 #include "proto/api.pb-c.h"
 #include "proto/states.h"
 
-#define RECORD_LATE_SWEEPS 2u /* that may pass after copy.delay_max, before a feed is late */
+#define RECORD_LATE_SWEEPS 2u /* a feed is late after copy.delay_max and so many sweeps */
 
 /* From good to bad. */
 enum record_state {
@@ -31,7 +31,7 @@ struct record_age {
 /* v has its verdict, or feeds_judge() has seen it. store is empty for a sum of several stores.
  * complete_ms: the position; 0: there is none. */
 struct record_age record_age_of(const Mq__StatusView *v, const char *store, uint64_t complete_ms);
-/* "store beijing last reported all its mail 39.00s ago, and its feed does not report". */
+/* "store beijing last reported all its mail 39.00s ago, and its feed is silent". */
 void record_age_text(const struct record_age *a, const char *store, struct sentence *out_s);
 
 /* "9". When the count is old: "at least 9", or "?" in place of 0. The text of COUNT_IF_KNOWN()
@@ -39,7 +39,8 @@ void record_age_text(const struct record_age *a, const char *store, struct sente
 const char *record_count_format(uint64_t n, bool old, char text[COUNT_TEXT_SIZE]);
 #define COUNT_IF_KNOWN(n, old) record_count_format(n, old, (char[COUNT_TEXT_SIZE]){0})
 
-/* Of several hosts of a store, the one that has looked at a Dovecot and spoke last; or NULL. */
+/* The feed of a store, or NULL. If there are several, it prefers one that has seen a Dovecot, then
+ * the one that reported last. */
 const Mq__FeedView *record_feed(const Mq__StatusView *v, const char *store);
 /* enum mail_service, as the node has judged it. */
 static inline uint32_t record_service(const Mq__StatusView *v, const char *store)

@@ -1,4 +1,3 @@
-/* The list of refusals as a table. */
 #include "proto/refusal.h"
 
 static const struct {

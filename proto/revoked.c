@@ -9,7 +9,7 @@ bool revocation_valid(const Mq__Revocation *r)
            strspn(r->name, "abcdefghijklmnopqrstuvwxyz0123456789-.") == size;
 }
 
-/* n: there is none. */
+/* Returns the index of the entry, or n if there is none. */
 static size_t find(Mq__Revocation *const *list, size_t n, uint32_t kind, const char *name)
 {
     size_t i = 0;

@@ -2,8 +2,8 @@
  * to the feeds, and each program keeps it on its disk.
  *
  * An entry names a holder and a time, and no serial number. So it covers each certificate that the
- * holder has got until then, also those of which nobody has kept a copy. Entries are never removed,
- * so two lists can be merged in any order. */
+ * holder has got until then, even if its serial number is not known. Entries are never removed, so
+ * two lists can be merged in any order. */
 #ifndef MQ_PROTO_REVOKED_H
 #define MQ_PROTO_REVOKED_H
 

@@ -82,7 +82,7 @@ enum status seal_close(const struct seal *s, struct seal_place place, struct byt
     memcpy(b->data, batch.data, BATCH_HEADER_SIZE);
     put_le32(b->data, SEALED_MAGIC);
     put_le64(b->data + KEY_ID_AT, s->keys[0].id);
-    random_init_system(&random); /* never a seeded one: a nonce that comes again opens entries */
+    random_init_system(&random); /* never seeded: a repeated nonce breaks the cipher */
     random_fill(&random, b->data + NONCE_AT, SEAL_NONCE_SIZE);
     enum status status =
         seal_cipher_close(&s->keys[0].cipher, b->data + NONCE_AT, extra_of(b->data, place, extra),

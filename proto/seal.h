@@ -23,7 +23,7 @@
 #include "base/error.h"
 #include "base/random.h"
 
-#define SEAL_BYTES          48u /* by which an entry grows */
+#define SEAL_BYTES          48u /* a sealed entry is longer by so many bytes */
 #define SEAL_KEYS_MAX       8u
 #define SEAL_KEY_LINE_BYTES 96u /* with the end of the line and NUL */
 

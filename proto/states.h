@@ -3,7 +3,7 @@
 #ifndef MQ_PROTO_STATES_H
 #define MQ_PROTO_STATES_H
 
-/* Of a replica, as its node says itself. */
+/* The state of a replica, as its own node reports it. */
 enum shard_state {
     SHARD_OPENING, /* the environment is being put back */
     SHARD_RUNNING,
@@ -39,7 +39,7 @@ enum maintenance {
 /* What the answers of a shard's leader wait for. */
 enum durability_state {
     DURABILITY_MAJORITY,
-    DURABILITY_CROSS_SITE, /* and two sites have all that was acknowledged */
+    DURABILITY_CROSS_SITE, /* a majority, and two sites have all that was acknowledged */
     DURABILITY_FALLEN      /* cross-site is wanted, but the second site is gone or slow */
 };
 
@@ -53,7 +53,7 @@ enum lag_course {
     LAG_NOT_FALLING /* above it, and staying there */
 };
 
-/* What a node does that takes long. */
+/* Long-running operations of a node. */
 enum operation_kind {
     OPERATION_UNKNOWN,
     OPERATION_SNAPSHOT, /* counted in bytes */
@@ -74,16 +74,16 @@ enum repair {
 /* The setting failover.mode. */
 enum failover_mode {
     MODE_UNKNOWN,
-    MODE_OBSERVE, /* each mail host serves whoever comes */
+    MODE_OBSERVE, /* each mail host serves every user who connects to it */
     MODE_MANUAL,  /* the mail hosts send each user to the home; an operator moves users */
     MODE_AUTO     /* they also fence a lost host, and move its users (proto/pair.h) */
 };
 
-/* Of a user who has a next home. */
+/* The stage of a user who has a next home. */
 enum move_stage {
     MOVE_FORCED,   /* a failover: the next home takes the user at once */
     MOVE_WAITS,    /* a switchover: the home must release the user first */
-    MOVE_RELEASED, /* it has: the next home has all mail, and may take the user */
+    MOVE_RELEASED, /* the home has released the user; the next home has all mail */
     MOVE_AUTOMATIC /* as FORCED, but no operator has seen what the next home lacks */
 };
 
@@ -115,12 +115,12 @@ enum mail_end {
     MAIL_END_WAITS,         /* done. Deletions wait until the copy has reported all new mail */
     MAIL_END_NOT_KEPT,      /* done. Deletions wait, because the copy could not keep the mail */
     MAIL_END_DIVERGED,      /* only as the cause of a problem: the copy has mail of its own */
-    MAIL_END_NOT_REPAIRED,  /* the same: the runs of a repair fail */
-    MAIL_END_FAILED,        /* by Dovecot of either side */
-    MAIL_END_LOST,          /* the connection between the feeds */
+    MAIL_END_NOT_REPAIRED,  /* only as a cause, too: the runs of a repair fail */
+    MAIL_END_FAILED,        /* Dovecot has failed on one side */
+    MAIL_END_LOST,          /* the connection between the feeds has ended */
     MAIL_END_NO_USER,       /* the Dovecot or the feed of the copy does not know the user */
     MAIL_END_NOT_HOME,      /* the record has another home of the user */
-    MAIL_END_NO_HOME,       /* the record has none */
+    MAIL_END_NO_HOME,       /* the record has no home of the user */
     MAIL_END_UNSURE,        /* the gate needs the cluster for this run, and it does not answer */
     MAIL_END_REPLACED,      /* home and copy have different INBOXes */
     MAIL_END_SAME_STORAGE,  /* home and copy are the same files */
@@ -148,7 +148,7 @@ enum trace_step {
     TRACE_COPIED,  /* both stores have all mail of that time */
     TRACE_REMOVED, /* from the queue */
     TRACE_VANISHED,
-    TRACE_TAKEN,    /* over by the partner */
+    TRACE_TAKEN,    /* the partner has taken it over */
     TRACE_FOUND,    /* in the mailbox, so it needs no replay */
     TRACE_REPLAYED, /* other: the new queue ID */
     TRACE_STEPS

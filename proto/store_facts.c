@@ -1,4 +1,3 @@
-/* Facts to a message and back, and the sums over names. */
 #include "proto/store_facts.h"
 
 #include <string.h>

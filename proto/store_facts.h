@@ -53,15 +53,15 @@ struct store_facts {
     char prefix[STORE_PREFIX_SIZE];
     enum store_probe probe;
     char probe_reason[STORE_REASON_SIZE]; /* of a failure, in the words of Dovecot */
-    /* Tell which users two stores do not have in common, without naming any. The hash of a name is
-     * added to one of these sums. So if two sums differ by just this hash, one store has the name,
-     * and the other has not. */
+    /* These sums show which users two stores do not have in common, and name no user. The hash of a
+     * name is added to one of these sums. So if two sums differ by just this hash, one store has
+     * the name, and the other has not. */
     uint64_t users[STORE_USERS];
 };
 
 void store_facts_add_user(struct store_facts *f, const char *user);
-/* Has the first store this user, and the second not? False is no proof: with many such users, two
- * of them may be in one sum. */
+/* True if the first store has this user, and the second lacks it. False is no proof: with many such
+ * users, two of them may be in one sum. */
 bool store_facts_lacks(const struct store_facts *has, const struct store_facts *lacks,
                        const char *user);
 

@@ -1,4 +1,4 @@
-/* TLS 1.3 over memory; for connections, this is the only file that uses OpenSSL.
+/* TLS 1.3 over memory, for all connections inside the cluster.
  *
  * A session reads ciphertext from the bytes of the current call, and writes ciphertext into the
  * buffer of the current call, through a BIO of our own. So nothing is copied twice.

@@ -2,8 +2,8 @@
  *
  * Both sides always show a certificate of the cluster's CA. The certificate names its holder as a
  * URI in the SAN: mq://node/NAME, mq://host/NAME or mq://operator/NAME?role=admin. ALPN tells which
- * protocol follows: peer, client or snapshot. There is no session resumption, no renegotiation and
- * no early data.
+ * protocol follows: peer, client, snapshot or mail. There is no session resumption, no
+ * renegotiation and no early data.
  *
  * All sessions of a loop share a context. A session is a handle; the connection that made it owns
  * it. */
@@ -29,7 +29,7 @@ struct tls_identity {
     char site[NAME_MAX_BYTES + 1];  /* hosts: where it stands */
     char store[NAME_MAX_BYTES + 1]; /* hosts: the mail store that it serves */
     uint64_t expires_ms;            /* Unix time of notAfter */
-    uint64_t issued_ms;             /* and of notBefore */
+    uint64_t issued_ms;             /* Unix time of notBefore */
     char serial[41];                /* hex, as openssl prints it */
 };
 
@@ -48,7 +48,8 @@ const char *tls_identity_kind_name(enum tls_identity_kind kind);
 enum tls_identity_kind tls_identity_kind_of(const char *name); /* TLS_NOBODY: there is none */
 #define TLS_WITNESS "witness"
 bool tls_identity_is_witness(const struct tls_identity *i);
-/* Of a PEM file. It checks no signature. Errors: NOT_FOUND, PERMISSION or INVALID. */
+/* Reads the identity from a PEM file. It checks no signature. Errors: NOT_FOUND, PERMISSION or
+ * INVALID. */
 enum status tls_identity_read(const char *file, struct tls_identity *out_i, struct error *e);
 /* The author of a command (proto/batch.h) as text: "operator/li serial=5A0F", or "-" for the leader
  * itself. */

@@ -5,7 +5,7 @@
 #include "base/buffer.h"
 
 #define TLS_SHA1_SIZE 20u
-/* Only to compute what another program has computed. All zero if OpenSSL fails. */
+/* Use it only to compute what another program has computed. All zero if OpenSSL fails. */
 void tls_digest_sha1(struct bytes b, uint8_t out_sum[TLS_SHA1_SIZE]);
 
 #endif

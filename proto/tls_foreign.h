@@ -20,7 +20,7 @@ void tls_foreign_free(struct ssl_st *t);
 enum status tls_foreign_connect(struct ssl_st *t, const char **out_why);
 /* OK, BUSY or CLOSED. */
 enum status tls_foreign_read(struct ssl_st *t, char *out_byte);
-/* For a text that the kernel takes at once. A failure shows at the next read. */
+/* The text must be so short that the kernel takes it at once. A failure shows at the next read. */
 void tls_foreign_write(struct ssl_st *t, const char *text);
 
 /* Reads PEM files. client_ca: empty, or the CA whose certificates clients may show. Fails with TLS,
@@ -30,7 +30,7 @@ enum status tls_foreign_server_new(const char *certificate, const char *key, con
 void tls_foreign_server_free(struct ssl_ctx_st *server);
 /* For one connection; NULL without memory. */
 struct ssl_st *tls_foreign_accept(struct ssl_ctx_st *server);
-/* Has the client shown a certificate of client_ca? */
+/* True if the client has shown a certificate of client_ca. */
 bool tls_foreign_is_certified(const struct ssl_st *t);
 
 #endif

@@ -1,4 +1,4 @@
-/* What an administrator wants back of the mail that the copies have kept. */
+/* An administrator's choice of the deleted mail that the copies must give back. */
 #ifndef MQ_PROTO_UNDELETE_H
 #define MQ_PROTO_UNDELETE_H
 
@@ -13,7 +13,7 @@ struct undelete {
     uint8_t moved;     /* also messages that the user has in another folder now */
 };
 
-/* Stands for a folder. name: as the record has it. Never 0. */
+/* A hash of a folder's name, as the record spells it. It is never 0. */
 uint64_t undelete_folder(const char *name);
 bool undelete_covers(const struct undelete *u, const char *name);
 /* m: may be NULL. */

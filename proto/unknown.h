@@ -12,8 +12,8 @@
 
 /* False when the packed message could not be read again. Looks into nested messages, too. */
 bool unknown_fields_ok(const ProtobufCMessage *m);
-/* Empties each string of a message that was unpacked, at any depth. For a sender whose words nobody
- * should read. */
+/* Empties each string of a message that was unpacked, at any depth. Use it when the sender's texts
+ * must not be shown. */
 void unknown_texts_clear(ProtobufCMessage *m);
 
 #endif

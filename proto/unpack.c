@@ -17,7 +17,7 @@ static bool take_varint(struct bytes *b, uint64_t *out_v)
     return false;
 }
 
-/* What follows a field's key; a number has been taken already. */
+/* Takes the value behind a field's key. The value of a varint is returned as empty. */
 static bool take_value(struct bytes *b, unsigned wire, struct bytes *out_value)
 {
     uint64_t size = wire == 1 ? 8 : wire == 5 ? 4 : 0;
@@ -32,7 +32,7 @@ static bool take_value(struct bytes *b, unsigned wire, struct bytes *out_value)
     return true;
 }
 
-/* As deep as the .proto files nest. */
+/* The recursion is as deep as the .proto files nest. */
 static bool count(const ProtobufCMessageDescriptor *d, struct bytes b, uint32_t *left)
 {
     while (b.size > 0) {

@@ -9,14 +9,15 @@
 
 #include "base/buffer.h"
 
-#define FIELDS_MAX 1024u /* of everything but: */
-/* A page of a mail queue: 300 messages with 64 recipients. Also a node's view of 64 shards. */
+#define FIELDS_MAX 1024u /* for ordinary messages */
+/* For long messages: a page of a mail queue (300 messages with 64 recipients), or a node's view of
+ * 64 shards. */
 #define FIELDS_LONG_MAX (128u * 1024u)
 
 /* NULL: malformed, too many fields, or out of memory. allocator NULL: malloc. */
 void *unpack(const ProtobufCMessageDescriptor *d, ProtobufCAllocator *allocator, struct bytes b,
              uint32_t fields_max);
-/* The other way. NULL: no memory. */
+/* These encode a message. NULL: no memory. */
 struct block *pack_block(const ProtobufCMessage *m);
 enum status pack_append(const ProtobufCMessage *m, struct buffer *out); /* TOO_BIG or NO_MEMORY */
 

@@ -1,6 +1,6 @@
-/* How near are the lag of mail and the disks to their limits? A usage is 0 far from the limit, and
- * 1 where `status` turns yellow. The node makes its forecast from usages (node/health/forecast.h),
- * and Prometheus gets the same ones. Pure. */
+/* A usage says how near the lag of mail, or a disk, is to its limit. It is 0 far from the limit,
+ * and 1 where `status` turns yellow. The node makes its forecast from usages
+ * (node/health/forecast.h), and Prometheus gets the same ones. Pure. */
 #ifndef MQ_PROTO_USAGE_H
 #define MQ_PROTO_USAGE_H
 

@@ -573,7 +573,7 @@ static void add_number(struct sentence *s, char kind, uint64_t n)
     }
 }
 
-/* p is used up by it. A parameter that was not sent is a question mark. */
+/* A parameter that was not sent becomes a question mark. */
 static void fill(char *out, size_t size, const char *row, struct parameters p, bool command)
 {
     struct sentence s;

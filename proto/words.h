@@ -82,7 +82,7 @@ enum problem_kind {
     PROBLEM_KINDS
 };
 
-/* Of some kinds there are several sentences. These numbers travel, too. */
+/* Some kinds have several sentences, and the cause chooses one. These numbers travel, too. */
 enum problem_cause {
     CAUSE_NONE,
     CAUSE_SILENT,      /* a program does not answer; numbers: the last one is how long, in ms */
@@ -100,7 +100,7 @@ enum problem_cause {
     CAUSE_INSTANCES,   /* postmulti does not name the instances */
     CAUSE_FULL,        /* the host has used up its allowance (docs/allowances.md) */
     CAUSE_STRANGE,     /* names: the log, one of its lines that is not understood */
-    CAUSE_NO_INBOX,    /* nor any other mailbox, often */
+    CAUSE_NO_INBOX,    /* Dovecot lists no INBOX, and often no mailbox at all */
     CAUSE_SEVERAL,     /* numbers: the first and the last of them */
     CAUSE_UNINDEXED,   /* names and numbers as with CAUSE_UNREAD */
     CAUSE_UIDS_REUSED, /* as with CAUSE_UNREAD */

@@ -28,7 +28,7 @@ static void on_pause(uv_timer_t *timer)
 
 static void on_connection(uv_stream_t *server, int rv)
 {
-    if (rv == 0) { /* else it is gone, or libuv has closed it for lack of descriptors */
+    if (rv == 0) { /* else the peer has gone, or libuv had no descriptor for it */
         offer(server->data);
     }
 }

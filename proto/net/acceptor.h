@@ -4,8 +4,8 @@
  *
  * At most ACCEPTS_MAX connections are taken in ACCEPT_PAUSE_MS. The others wait in the kernel's
  * backlog, so that a flood of connections leaves the loop its time for everything else. libuv
- * before 1.45 would call back for as long as anybody waits, and closed connections would not be
- * freed meanwhile. */
+ * before 1.45 would call back until the backlog is empty, and would free no closed connection
+ * meanwhile. */
 #ifndef MQ_PROTO_NET_ACCEPTOR_H
 #define MQ_PROTO_NET_ACCEPTOR_H
 
@@ -35,15 +35,15 @@ struct acceptor {
     void *arg;
 };
 
-/* take and arg are set before. 0, or an error of libuv; close it in either case. [::] is every
- * address of both families. */
+/* Set take and arg first. Returns 0 or an error of libuv; close the acceptor in both cases. [::] is
+ * every address of both families. */
 int acceptor_open_tcp(struct acceptor *a, uv_loop_t *loop, const struct sockaddr *address);
 /* The same for a numeric address:port of a configuration; the error names it. INVALID: it is not
  * numeric. Else the status of errno, such as PERMISSION or IO. */
 enum status acceptor_open_text(struct acceptor *a, uv_loop_t *loop, const char *listen,
                                struct error *e);
 int acceptor_open_pipe(struct acceptor *a, uv_loop_t *loop, const char *path);
-/* Takes a unix socket that somebody else has bound. Its file stays after the close. */
+/* Takes a unix socket that is bound already. Its file stays after the close. */
 int acceptor_open_bound(struct acceptor *a, uv_loop_t *loop, int fd);
 /* Does nothing when it is not open. The memory must stay until the loop has run on. */
 void acceptor_close(struct acceptor *a);

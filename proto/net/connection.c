@@ -21,13 +21,12 @@
 #include "base/text.h"
 #include "proto/net/loop.h"
 
-#define CHUNK_BYTES (256u * 1024u)
-#define KEPT_BYTES  (256u * 1024u) /* an empty buffer larger than this is given back */
-#define TURN_BYTES  (4u * 1024u * 1024u)
-#define LITTLE      (16u * 1024u) /* who has no more than this never waits for another turn */
-#define GREETING_BYTES_MAX \
-    (128u * 1024u) /* of a frame, as long as the other side may yet be refused */
-#define CLIENTS_NS (20u * 1000u * 1000u) /* of a turn, for reading clients */
+#define CHUNK_BYTES        (256u * 1024u)
+#define KEPT_BYTES         (256u * 1024u) /* an empty buffer larger than this is given back */
+#define TURN_BYTES         (4u * 1024u * 1024u)
+#define LITTLE             (16u * 1024u)  /* so few bytes never wait for another turn */
+#define GREETING_BYTES_MAX (128u * 1024u) /* the largest frame before the other side has greeted */
+#define CLIENTS_NS         (20u * 1000u * 1000u) /* for reading clients, in one turn */
 
 static void init_common(struct connection *c, struct loop *l, const struct connection_ops *ops,
                         size_t out_bytes_max)
@@ -188,7 +187,6 @@ static void give_back(struct buffer *b)
     }
 }
 
-/* A chunk of plain bytes becomes cipher. */
 static enum status encrypt(struct connection *c)
 {
     size_t n = c->out.size - c->out_at;
@@ -228,7 +226,7 @@ static void on_written(uv_write_t *request, int rv)
     mark_dirty(c);
 }
 
-/* What the socket does not take at once is left to libuv. */
+/* libuv writes the bytes that the socket does not take at once. */
 static void write_cipher(struct connection *c)
 {
     uv_buf_t b = uv_buf_init((char *)c->cipher.data, (unsigned)c->cipher.size);
@@ -258,7 +256,7 @@ static void write_cipher(struct connection *c)
     }
 }
 
-/* Returns the bytes that it had to do with. */
+/* Returns the number of bytes that it has handed to the socket or to libuv. */
 static size_t flush(struct connection *c)
 {
     size_t size = 0;
@@ -289,7 +287,7 @@ static size_t flush(struct connection *c)
     return size;
 }
 
-/* Ends when no client was left out. */
+/* A round ends after a turn in which no client had to wait. */
 static void next_round(struct loop *l)
 {
     l->clients.since_ns = 0;
@@ -303,7 +301,7 @@ static void next_round(struct loop *l)
 void connection_flush_all(struct loop *l)
 {
     size_t left = TURN_BYTES;
-    struct list ready; /* what drained() queues waits for the next turn */
+    struct list ready; /* bytes that drained() queues wait for the next turn */
     list_init(&ready);
     list_splice(&ready, &l->dirty);
     for (struct list *n = list_pop(&ready); n != NULL; n = list_pop(&ready)) {
@@ -346,8 +344,8 @@ static bool waits_for_next_turn(struct connection *c)
     return waits;
 }
 
-/* A crowd of clients must not hold up heartbeats, whatever it sends. When the time for clients is
- * over, the others are read in the next turns, before the first ones are read again. */
+/* Many busy clients must not delay heartbeats. When the time for clients is over, the others are
+ * read in the next turns, before the first ones are read again. */
 static bool waits_for_other_clients(struct connection *c)
 {
     struct loop *l = c->loop;
@@ -447,7 +445,7 @@ static void receive(struct connection *c, const uint8_t *data, size_t size)
         c->ops->ready(c);
     }
     if (c->stage >= CONNECTION_READY && !connection_closing(c)) {
-        frames(c); /* what came before a failure counts */
+        frames(c); /* frames before a TLS failure are valid */
     }
     if (s == STATUS_CLOSED) {
         connection_close(c, s, "closed by the other side");

@@ -35,7 +35,7 @@ struct connection_ops {
     enum status (*frame)(struct connection *c, const struct frame *f);
     /* All that was queued has been handed to the kernel. May be NULL. */
     void (*drained)(struct connection *c);
-    /* Last call. */
+    /* This is the last callback. */
     void (*closed)(struct connection *c, enum status why, const char *text);
 };
 
@@ -74,11 +74,11 @@ struct connection {
     size_t in_at, out_at; /* consumed from the front */
     size_t flight_at;
     size_t out_bytes_max;
-    /* Its handshake goes on only in a turn of the loop that has had fewer steps of handshakes, for
-     * each may cost a millisecond. 0: in any turn. */
+    /* A step of a handshake may cost a millisecond. This handshake waits for the next turn when the
+     * loop has done so many steps in this one. 0: it never waits. */
     unsigned handshake_steps_max;
-    bool takes_turns;       /* with others, when one turn of the loop cannot read them all */
-    uint64_t round;         /* the last in which it was read */
+    bool takes_turns;       /* with other clients, when one turn cannot read them all */
+    uint64_t round;         /* the last round in which it was read */
     struct list link;       /* loop->connections */
     struct list dirty_link; /* loop->dirty */
     uint64_t opened_ms, partial_since_ms, write_since_ms;
@@ -93,7 +93,7 @@ struct connection {
     char address[64]; /* of the other side, for log lines */
 };
 
-/* Before anything else; the uv handle is initialised, nothing runs. NO_MEMORY. */
+/* Call one of these first. It only initialises the uv handle. Errors: NO_MEMORY. */
 enum status connection_init_tcp(struct connection *c, struct loop *l,
                                 const struct connection_ops *ops, size_t out_bytes_max);
 enum status connection_init_pipe(struct connection *c, struct loop *l,
@@ -102,7 +102,7 @@ enum status connection_init_pipe(struct connection *c, struct loop *l,
  * there, and TIMEOUT when nothing answers. alpns: a constant. */
 void connection_dial(struct connection *c, const struct sockaddr *address,
                      struct tls_context *context, const char *const *alpns);
-/* An accepted connection learns who is at the other end. false: it is gone already. */
+/* Fills c->address of an accepted connection. false: the other side has gone already. */
 bool connection_name_address(struct connection *c, struct sockaddr_storage *out_address);
 /* The stream is connected: starts reading and the handshake. context NULL: no TLS. */
 void connection_start(struct connection *c, struct tls_context *context, bool server,
@@ -113,7 +113,7 @@ enum status connection_send_frame(struct connection *c, enum frame_kind kind, st
                                   struct bytes payload);
 enum status connection_send_block(struct connection *c, const struct block *frame);
 size_t connection_queued(const struct connection *c);
-/* The same and what was received of frames that have not ended or must wait. */
+/* The queued bytes, plus the received bytes that frame() has not taken yet. */
 size_t connection_held(const struct connection *c);
 void connection_pause(struct connection *c);
 void connection_resume(struct connection *c);
@@ -126,14 +126,15 @@ static inline bool connection_closing(const struct connection *c)
 {
     return c->end == CONNECTION_CLOSING;
 }
-/* Marks hello done: the handshake deadline no longer counts. From now on the other side may be
+/* Call this after the hello; it ends the handshake deadline. From now on the other side may be
  * silent for silence_ms_max; 0: for as long as its kernel answers. */
 void connection_set_established(struct connection *c, uint32_t silence_ms_max);
-/* The kernel asks after a silent other side, and gives up what it does not take: within 30 s.
- * Without this the end of a machine or of a firewall's memory would never be noticed. */
+/* Turns TCP keepalive on. The kernel then ends the connection when the other side has not answered
+ * for LOST_S_MAX. Otherwise a dead machine, or a firewall that has forgotten the connection, would
+ * never be noticed. */
 void connection_keep_alive(uv_tcp_t *tcp);
 
-/* The list of revoked certificates has grown: closes the connections that it names. */
+/* Closes the connections with a revoked certificate. Call it when that list has grown. */
 void connection_close_revoked(struct loop *l);
 
 /* struct loop_ops.flush */

@@ -5,8 +5,8 @@
  * An old address does no harm, for TLS proves who answers there.
  *
  * A resolver may take minutes, and its thread cannot be stopped. So the memory that the thread
- * writes to belongs to the request alone. The owner may go at any time after lookup_forget(), the
- * loop may not. */
+ * writes to belongs to the request alone. After lookup_forget() the owner's memory may be freed,
+ * but the loop's memory must stay. */
 #ifndef MQ_PROTO_NET_LOOKUP_H
 #define MQ_PROTO_NET_LOOKUP_H
 
@@ -30,9 +30,8 @@ struct lookup {
 /* MALFORMED: no host:port. */
 enum status lookup_init(struct lookup *l, const char *name,
                         void (*found)(struct lookup *l, const char *problem));
-/* OK: use the addresses now. The name is a number, or the resolver is silent since an earlier
- * question and the last addresses have to do. BUSY: found() follows. MALFORMED, NO_MEMORY:
- * nothing follows. */
+/* OK: use the addresses now. The name is numeric, or an earlier question still runs and the last
+ * addresses are kept. BUSY: found() follows. MALFORMED, NO_MEMORY: nothing follows. */
 enum status lookup_start(struct lookup *l, uv_loop_t *loop);
 /* The machine has answered on this connection: its address is the first from now on. */
 void lookup_answered(struct lookup *l, const uv_tcp_t *connection);

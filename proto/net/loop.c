@@ -1,6 +1,6 @@
 /* The loop over libuv. uv_prepare is the end of a turn: it runs after timers and before the poll,
- * and the poll's timeout is computed after it, so a timer armed there counts. Fails only at
- * the start, for lack of descriptors or threads. */
+ * and the poll's timeout is computed after it, so a timer armed there counts. Only the start can
+ * fail, for lack of descriptors or threads. */
 #include "proto/net/loop.h"
 
 #include <signal.h>
@@ -20,8 +20,8 @@ static void on_due(uv_timer_t *timer);
 static void arm_due(struct loop *l)
 {
     uint64_t at = l->ops->deadline_ms != NULL ? l->ops->deadline_ms(l->arg) : UINT64_MAX;
-    /* An earlier alarm stays: a deadline that moves on with every turn must not keep it from
-     * ringing. */
+    /* An earlier timer stays. Otherwise it would never fire while the deadline moves with every
+     * turn. */
     if (at == UINT64_MAX || (l->due_armed_ms != 0 && l->due_armed_ms <= at)) {
         return;
     }

@@ -18,7 +18,7 @@ struct loop;
 
 struct loop_ops {                             /* turn, deadline_ms and due may be NULL */
     void (*turn)(void *arg);                  /* end of a turn */
-    void (*flush)(struct loop *l);            /* after it: what was queued leaves */
+    void (*flush)(struct loop *l);            /* after turn(): sends what was queued */
     void (*tick)(void *arg, uint64_t now_ms); /* each LOOP_TICK_MS */
     uint64_t (*deadline_ms)(void *arg);       /* when due() wants to run; UINT64_MAX = never */
     void (*due)(void *arg);
@@ -39,7 +39,7 @@ struct loop {
     unsigned handshake_steps; /* since the last flush, of connections that others made */
     struct {
         uint64_t since_ns; /* the first client of this turn was read; 0: none yet */
-        uint64_t round;    /* in which each client is read once, if all do not fit into a turn */
+        uint64_t round;    /* each client is read once in a round of several turns */
         bool crowded, left_out;
     } clients;  /* proto/net/connection.c */
     bool again; /* another turn is wanted at once */
@@ -51,11 +51,12 @@ struct loop {
 
 /* NO_MEMORY, for every failure of libuv. */
 enum status loop_init(struct loop *l, const struct loop_ops *ops, void *arg);
-/* Only for a program that has jobs for them. NO_MEMORY. */
+/* Only a program with jobs needs this. Errors: NO_MEMORY. */
 enum status loop_start_threads(struct loop *l);
 /* Runs until loop_stop(). */
 void loop_run(struct loop *l);
-/* For a program that runs the loop itself, until all that it has opened there is closed. */
+/* A program that calls uv_run() itself uses this. uv_run() then returns when the program has closed
+ * its own handles. */
 void loop_unref(struct loop *l);
 void loop_stop(struct loop *l);
 /* Another turn follows at once (something was submitted from inside turn()). */

@@ -4,15 +4,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Log lines of refusals: each identity (proto/net/slots.h) has one a second. So a stranger who
- * comes again and again hides nobody else. */
+/* Limits the log lines about refused connections. Each identity (proto/net/slots.h) gets one line a
+ * second, so one stranger cannot hide the others. */
 #define REFUSED_LINES_MAX 16u /* a second, of all identities */
 struct refused_lines {
     uint64_t since_ms;
     unsigned n;
-    uint64_t identities[REFUSED_LINES_MAX]; /* those that had their line */
+    uint64_t identities[REFUSED_LINES_MAX]; /* these had a line in this second */
 };
-/* False: no line for this one. */
+/* False: write no line for this refusal. */
 bool refused_lines_take(struct refused_lines *r, uint64_t identity, uint64_t now_ms);
 
 #endif

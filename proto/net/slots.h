@@ -1,4 +1,5 @@
-/* The slots of one kind of connection, and who gives one back when there are too few. Pure.
+/* The slots of one kind of connection. When there are too few, this chooses the connection to
+ * close. Pure.
  *
  * An identity is an address for connections that have shown no certificate yet, else the
  * certificate's name. The connections of one identity stand side by side, the oldest first, so that
@@ -27,13 +28,13 @@ uint64_t slots_identity(const struct sockaddr_storage *a);
 void slots_init(struct slots *p);
 /* Returns how many the identity has now. */
 unsigned slots_add(struct slots *p, struct slot *fresh, uint64_t identity);
-/* Does nothing for one that is in no list. */
+/* Does nothing if the slot is in no list. */
 void slots_remove(struct slots *p, struct slot *gone);
 
-/* Call it after `fresh` was added: the slot that must be given back, or NULL when all_max in all
- * and each_max for an identity are kept. Whoever holds the most gives way, and nobody else: the
- * slot that has been of no use for the longest time, or the newest one when all are in use.
- * unused_ms says for how long a slot has been of no use; 0: it is in use. */
+/* Call it after `fresh` was added. Returns NULL if there are at most all_max slots, and at most
+ * each_max for its identity. Otherwise it returns a slot of the identity that has the most: the one
+ * that was unused for the longest time, or the newest if all are in use. unused_ms returns 0 for a
+ * slot in use. */
 struct slot *slots_surplus(const struct slots *p, struct slot *fresh, unsigned all_max,
                            unsigned each_max, uint64_t (*unused_ms)(const struct slot *p));
 
