@@ -270,7 +270,7 @@ static struct block *encode_answer(struct apply *a, struct bytes body, enum refu
 /* ---- sessions ---- */
 
 /* Finds the session of a command. NULL: refused, *out_status says why. Only the certificate that
- * opened a session may use it; otherwise somebody's commands would count as another's. */
+ * opened a session may use it; otherwise one client could get the stored answers of another. */
 static struct session_row *session_of(struct apply *a, const struct batch_item *item,
                                       enum status *out_status)
 {
@@ -325,7 +325,7 @@ static void keep_answer(struct apply *a, const struct batch_item *item, enum sta
 {
     struct session_row *session = rows_session_find(a->rows, item->session.position);
     if (session == NULL) {
-        return; /* it closed itself */
+        return; /* the command has closed its own session */
     }
     if (item->sequence > session->sequence_max) {
         session->sequence_max = item->sequence;
@@ -392,7 +392,7 @@ enum status apply_batch(struct apply *a, uint64_t index, struct bytes batch,
     struct batch_header h;
     enum status s = batch_decode_header(batch, &h);
     if (s == STATUS_VERSION) {
-        return s; /* this replica would differ without it: it stops here until it is upgraded */
+        return s; /* the replica stops before this entry until it is upgraded */
     }
     bool ours = s == OK && h.shard == a->shard;
     if (ours && h.time_ms > a->rows->system.time_ms) {

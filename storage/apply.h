@@ -23,9 +23,8 @@
 #define LEASE_TTL_MS_MAX    600000u
 #define REPORT_MESSAGES_MAX 1000u
 #define REPORT_VANISHED_MAX 1000u
-#define REPORT_REMOVALS_MAX \
-    500u /* rows one page takes away; a page that would take more ends earlier */
-#define REPORT_SCAN_MAX 16384u /* rows one page looks at */
+#define REPORT_REMOVALS_MAX 500u   /* a page that would remove more rows ends earlier */
+#define REPORT_SCAN_MAX     16384u /* rows one page looks at */
 #define PENDING_STALE_MS \
     60000u /* another store may take over an unfinished new generation after this */
 #define DICT_OPS_MAX             1000u
@@ -46,8 +45,7 @@ struct apply {
     /* of the entry and command at hand */
     uint64_t epoch;
     uint64_t index;
-    uint32_t
-        level; /* never below that of an entry before; results depend on it, not on the release */
+    uint32_t level; /* never falls; results depend on it */
     uint32_t ordinal;
     struct bytes command; /* encoded */
     struct author author; /* who asked for it */
@@ -99,7 +97,7 @@ bool apply_token_equal(const Mq__Token *t, struct token own);
  * of the environment, such as CORRUPT or NO_MEMORY. */
 enum status apply_setting_set(struct apply *a, const Mq__SettingSet *c);
 enum status apply_layout(struct apply *a, const Mq__Layout *c);
-bool apply_shard_known(struct apply *a, uint32_t shard); /* to the layout of this directory */
+bool apply_shard_known(struct apply *a, uint32_t shard); /* by the directory's layout */
 void apply_answer_user(struct apply *a, uint32_t shard, uint64_t generation);
 enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c);
 enum status apply_owner_command(struct apply *a, const Mq__Owner *c);
@@ -140,7 +138,7 @@ void apply_home_end(struct apply *a, struct bytes user, uint32_t store);
 
 /* apply_waiting.c: the age of messages that wait for their copy. */
 
-struct waiting_rows { /* that one mailbox has in the index */
+struct waiting_rows { /* the rows that one mailbox has in the index */
     uint32_t owner;
     uint8_t guid[MAILBOX_GUID_BYTES];
     unsigned n;
@@ -156,10 +154,10 @@ void apply_waiting_settle(struct apply *a, const struct waiting_rows *before,
 
 /* apply_store.c: the sites of stores, which store leads a mailbox, and sums. */
 
-#define LEAD_SILENT_MS (10u * 60 * 1000) /* without a command, and another store may lead */
+#define LEAD_SILENT_MS (10u * 60 * 1000) /* then another store may lead */
 
 /* Checks, before anything is written, whether this store (0: a new one) may be at this site (empty:
- * not told). OK or INVALID. */
+ * not told). Errors: INVALID, or BUSY while the store is being forgotten. */
 enum status apply_store_check(struct apply *a, uint32_t number, struct bytes site);
 /* Gives a number to a new store. 0: refused, because this author has no room for another one. */
 uint32_t apply_store_new(struct apply *a, struct bytes name);
@@ -169,7 +167,7 @@ void apply_store_heard(struct apply *a, uint32_t number, struct bytes site, enum
 
 enum lead {
     LEAD_FOLLOWS,
-    LEAD_OWN,     /* it leads, or nobody does */
+    LEAD_OWN,     /* it leads, or no store does */
     LEAD_TAKES,   /* it has a better right than the one that leads */
     LEAD_INHERITS /* the one that leads is silent */
 };
@@ -180,11 +178,11 @@ enum lead apply_lead(struct apply *a, struct mailbox_row *m, const struct cursor
 /* Gives the lead to the user's home, or to the oldest store if the home lacks the mailbox. Before
  * the next changes of that store count, it must compare everything. */
 void apply_lead_pass(struct mailbox_row *m, uint32_t home);
-/* Does the home copy its users to a partner, and is this store neither the home, nor one of its
- * copies, nor the next home? */
+/* True if the home copies its users to a partner, and this store is not the home, one of its
+ * copies, or the next home. */
 bool apply_store_is_stranger(struct apply *a, uint32_t store, struct bytes name,
                              const struct home *h);
-/* Is the user without a home, also a planned one, and this store at the user's site? */
+/* True if the user has neither a home nor a next home, and this store is at the user's site. */
 bool apply_home_due(struct apply *a, uint32_t store, const struct owner_row *owner);
 
 struct store_sums {
@@ -212,10 +210,10 @@ void apply_readback_answer(struct apply *a, const struct cursor_row *c);
 /* apply_message.c: one message of one generation, and the counters. The caller must mark the
  * mailbox row as changed. */
 
-/* Is the message damaged in the store of `slot`, and sound in another one? */
+/* True if the message is damaged in the store of `slot`, and sound in another one. */
 bool apply_message_sound_elsewhere(struct apply *a, const struct generation *g, uint32_t uid,
                                    uint8_t slot);
-/* Do the stores other than that of `slot` differ in whether they have the message? */
+/* True if some stores other than that of `slot` have the message, and some lack it. */
 bool apply_message_splits_copies(struct apply *a, const struct mailbox_row *m, uint32_t uid,
                                  uint8_t slot);
 /* A store that leads (own: its mark, 0: it has none yet) reports this message. True when the store
@@ -225,7 +223,7 @@ bool apply_message_conflicts(struct apply *a, const struct generation *g, uint16
 /* Inserts or updates a message as the store of `slot` reported it. If another store leads and has
  * the message, only the mark of this store changes. An expunged message comes back only through the
  * store that leads, or the one that removed it. If two stores have different messages under one
- * UID, the record has that of the store that leads. Of the other store it only knows that it
+ * UID, the record has that of the store that leads. The record only notes that the other store
  * differs. */
 void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generation *g,
                           uint8_t slot, bool leads, bool unread, const Mq__Message *c);
@@ -251,7 +249,7 @@ bool apply_tombstone_drop(struct apply *a, struct generation *g, uint64_t before
  * and begins anew. */
 struct mailbox_row *apply_mailbox_lost(struct apply *a, struct mailbox_row *m,
                                        const struct cursor_row *own, const char *user, bool hold);
-/* Is this a store that had lost the mailbox, and has not reported it again? */
+/* True if this store has lost the mailbox, and has not reported it again. */
 static inline bool apply_lead_lost(const struct cursor_row *lead)
 {
     return !lead->compared && !lead->in_progress;
@@ -266,7 +264,7 @@ void apply_mailbox_drop(struct apply *a, struct mailbox_row *m, const char *user
 #define DELETED_STORE_MIN     5000u
 #define DELETED_LARGE         200 /* messages of one user */
 
-/* These add one message with this date to what a report loses. home_ms: since when the store is the
+/* These count one lost or gained message with this date. home_ms: since when the store is the
  * user's home. */
 void apply_deleted_loss(const struct apply *a, struct deleted *d, int64_t date);
 void apply_deleted_gain(struct apply *a, struct deleted *d, uint32_t store, uint64_t home_ms,
@@ -286,7 +284,7 @@ void apply_deleted_accept(struct apply *a, uint32_t store);
 /* Deletions in this mailbox are held from now on. Call apply_held_settle() after each change. */
 void apply_held_begin(struct apply *a, struct mailbox_row *m, uint32_t store);
 void apply_held_settle(struct mailbox_row *m);
-/* Accepts them; a job does it. */
+/* Starts a job that accepts the held deletions of the mailbox. */
 void apply_held_release(struct apply *a, const struct mailbox_row *m, const char *user);
 
 /* apply_user_end.c: the user's mail was deleted everywhere long ago, or the removal has begun.

@@ -11,11 +11,11 @@
 
 /* The certificate that asked for the current command. */
 uint64_t allowance_taker(const struct apply *a);
-/* May the author of the command take `more`? used: by all certificates together. owner: 0, or the
- * user whose mailboxes are counted. */
+/* True if the author of the command may take `more`. used: by all certificates together. owner: 0,
+ * or the user whose mailboxes are counted. */
 bool allowance_has_room(struct apply *a, enum allowance_table t, uint32_t owner, uint64_t used,
                         uint64_t max, uint64_t more);
-/* The taker has `more` rows or bytes than before (or fewer). Somebody without an allowance must be
+/* The taker has `more` rows or bytes than before (or fewer). A taker that has no row yet must be
  * the author of the current command. */
 void allowance_change(struct apply *a, enum allowance_table t, uint32_t owner, uint64_t taker,
                       int64_t more);

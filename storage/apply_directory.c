@@ -152,7 +152,7 @@ enum status apply_user_assign(struct apply *a, const Mq__UserAssign *c)
             apply_answer_user(a, old.shard, 1);
             return apply_refuse(a, REFUSAL_ASSIGNED_OTHERWISE);
         }
-    } else if (a->author.kind == TLS_HOST) { /* it has reported the user (node/data/user_rule.h) */
+    } else if (a->author.kind == TLS_HOST) { /* see node/data/user_rule.h */
         if (!allowance_has_room(a, ALLOWANCE_USERS, 0, 0, USERS_BY_HOST_MAX, 1)) {
             return apply_refuse(a, REFUSAL_USERS_FULL);
         }

@@ -16,7 +16,7 @@
 
 #include <string.h>
 
-#define DROP_ROWS 8u /* that a removed mailbox touches: itself, its user, jobs, sums */
+#define DROP_ROWS 8u /* a removed mailbox touches its own row, its user, jobs and sums */
 
 void apply_held_begin(struct apply *a, struct mailbox_row *m, uint32_t store)
 {

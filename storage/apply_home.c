@@ -62,7 +62,7 @@ static void count_users(struct apply *a, const struct home *h, bool in)
     }
 }
 
-/* owner: the row as it is. */
+/* owner: the row before the change. */
 static void change_home(struct apply *a, struct bytes user, struct owner_row *owner,
                         const struct home *h)
 {
@@ -129,7 +129,7 @@ static enum status check_order(struct apply *a, const char *to, const char *old_
                                                        : apply_refuse(a, REFUSAL_STORE_UNKNOWN);
 }
 
-/* An order to move the user to this store would change nothing. */
+/* True if an order to move the user to this store would change nothing. */
 static bool is_ordered(const struct home *h, uint32_t store, bool planned)
 {
     return home_move_is_ordered(store == (h->next != 0 ? h->next : h->store), h->stage,
@@ -184,7 +184,7 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
     }
     const struct home *h = &owner.home;
     if (c->repair == REPAIR_NONE && is_ordered(h, store, c->planned && store != h->store)) {
-        return OK; /* said twice */
+        return OK; /* a repeated command */
     }
     if (c->generation != h->generation || c->repair >= REPAIRS ||
         (c->repair != REPAIR_NONE && (store != h->store || !may_repair(h)))) {
@@ -284,7 +284,7 @@ enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
         sum = home_move_sum(sum, (struct bytes){w.name, w.size}, w.owner.home.generation);
     }
     if (users == 0) {
-        return a->rows->failed; /* said twice */
+        return a->rows->failed; /* a repeated command */
     }
     if (sum != c->seen) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
@@ -300,7 +300,7 @@ enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
     return a->rows->failed;
 }
 
-/* The words of the present home. Each of them may be said twice. */
+/* Applies a HomeConfirm of the present home. Each one may arrive twice. */
 static enum status follow_home(struct apply *a, struct bytes user, struct owner_row *owner,
                                const Mq__HomeConfirm *c)
 {
@@ -353,7 +353,7 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
             owner.home.repair = REPAIR_NONE;
             apply_owner_put(a, user, &owner);
         }
-        return OK; /* else it was said twice */
+        return OK; /* without a repair, this is a repeated confirmation */
     }
     if (store == 0 || store != owner.home.next || owner.home.stage == MOVE_WAITS ||
         c->generation != owner.home.generation + 1) {

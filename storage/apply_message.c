@@ -52,7 +52,7 @@ static void count(struct apply *a, struct mailbox_row *m, struct generation *g, 
     apply_marks_count(a, m, g, uid, row, in);
 }
 
-/* These stores have an expunged message. */
+/* Counts an expunged message in or out for the stores that still have it. */
 static void count_deleted(struct mailbox_row *m, const struct generation *g, unsigned slots,
                           bool in)
 {
@@ -87,7 +87,7 @@ static struct message_row as_reported(struct apply *a, const Mq__Message *c, uin
     if (c->n_keywords == 0) {
         return row;
     }
-    size_t size = 0; /* to the byte: a page has a thousand messages with 64 keywords each */
+    size_t size = 0; /* exact, because a page may have 1,000 messages with 64 keywords each */
     for (size_t i = 0; i < c->n_keywords; i++) {
         size += strlen(c->keywords[i]) + 1;
     }
@@ -114,7 +114,7 @@ static bool same_content(const struct message_row *x, const struct message_row *
            same_bytes(x->guid, y->guid) && same_bytes(x->keywords, y->keywords);
 }
 
-/* An unknown GUID is like any other. */
+/* An empty GUID matches every GUID. */
 static bool other_guid(const struct message_row *old, const Mq__Message *c)
 {
     return old->guid.size > 0 && c->guid.len > 0 && !same_bytes(old->guid, apply_data(c->guid));
@@ -170,7 +170,7 @@ static void differ(struct apply *a, struct mailbox_row *m, struct generation *g,
     if (get_message(a, &k, &row) && (row.others & bit) != 0) {
         return;
     }
-    apply_message_unmark(a, m, g, uid, slot, false, false); /* it had the one of the record */
+    apply_message_unmark(a, m, g, uid, slot, false, false); /* if it had the record's message */
     if (get_message(a, &k, &row)) {
         set_others(m, &row, (uint16_t)(row.others | bit));
         put_message(a, &k, &row, false);
@@ -227,7 +227,7 @@ static void replace(struct apply *a, struct mailbox_row *m, struct generation *g
     }
 }
 
-/* Takes over what a report does not say. */
+/* Keeps the fields of the old row that a report does not have. */
 static void inherit(struct message_row *row, const struct message_row *old)
 {
     uint16_t unread = (uint16_t)(row->proof.unread & (old->expunged ? ~0u : ~(unsigned)old->slots));
@@ -258,7 +258,7 @@ void apply_message_upsert(struct apply *a, struct mailbox_row *m, struct generat
         }
         return;
     }
-    if (!is_new && (old.others & row.slots) != 0) { /* it has the one of the record now */
+    if (!is_new && (old.others & row.slots) != 0) { /* it has the record's message now */
         apply_message_unmark(a, m, g, c->uid, slot, leads, false);
         is_new = !get_message(a, &k, &old);
     }
@@ -392,7 +392,7 @@ void apply_message_unmark(struct apply *a, struct mailbox_row *m, struct generat
         row.slots = (uint16_t)(row.slots & ~bit);
         set_others(m, &row, (uint16_t)(row.others & ~bit));
         if (row.expunged && row.change <= g->horizon && (row.slots | row.others) == 0) {
-            rows_delete(a->rows, TABLE_MESSAGE, &k); /* its tombstone went before */
+            rows_delete(a->rows, TABLE_MESSAGE, &k); /* its tombstone is gone already */
         } else {
             put_message(a, &k, &row, false);
         }

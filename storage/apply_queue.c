@@ -180,7 +180,7 @@ static void put_listed(struct queue *q, const Mq__QueueReport *c, const Mq__Queu
         q->item.recorded_ms = q->a->rows->system.time_ms;
     } else if (q->item.closed) {
         if (q->item.certain && c->sweep_ms / 1000 <= q->item.closed_at + QUEUE_CLOCK_S) {
-            return; /* listed before it was done with */
+            return; /* the listing is older than the end of the item */
         }
         queue_item_reopen(q);
         reopen_recipients(&q->item);
@@ -360,7 +360,7 @@ static void settle_recipient(struct item_row *item, const Mq__QueueEvent *e)
         r = find_recipient(item, apply_text(e->orig_recipient));
         member = true;
     }
-    if (r == NULL) { /* omitted, or done with before the item was first listed */
+    if (r == NULL) { /* it is omitted, or had ended before the first listing */
         if (item->omitted == OUTCOME(UNKNOWN) && outcome == OUTCOME(BOUNCED)) {
             item->omitted = outcome; /* a delivery says nothing of the others */
         }
@@ -415,7 +415,7 @@ static void put_event(struct queue *q, const Mq__QueueEvent *e)
         queue_item_close(q, e->at, true);
         return;
     }
-    if (ends) { /* explained */
+    if (ends) { /* the log explains an item that is closed already */
         item->certain = true;
         item->closed_at = e->at;
     }

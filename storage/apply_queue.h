@@ -15,8 +15,7 @@
 #define QUEUE_ITEMS_MAX   300u
 #define QUEUE_MISSING_MAX 500u
 #define QUEUE_EVENTS_MAX  500u
-#define QUEUE_CLOCK_S \
-    2u /* by how much two times of a host may be mistaken: seconds of logs are cut */
+#define QUEUE_CLOCK_S     2u /* the error between two times of a host; logs have whole seconds */
 
 struct queue {
     struct apply *a;
@@ -25,12 +24,12 @@ struct queue {
     struct key key;
     struct queue_row row;
     bool known;     /* the queue has a row */
-    uint32_t items; /* that it had, open and closed */
+    uint32_t items; /* open and closed ones, before the command */
     /* the item at hand */
     struct key item_key;
     struct item_row item;
     bool stored;            /* it has a row */
-    struct item_row before; /* as it was: only what counts */
+    struct item_row before; /* the stored row; only its counted fields are valid */
     uint8_t position[QUEUE_POSITION_BYTES_MAX];
     uint8_t site[SITE_BYTES_MAX];
     uint8_t old[ITEM_ROW_BYTES_MAX];

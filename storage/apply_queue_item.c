@@ -149,7 +149,7 @@ bool queue_item_newest(struct queue *q, struct bytes id, uint64_t at)
     struct bytes value;
     struct key k = key_item(q->owner, q->store, id, 0);
     size_t head = k.size - 8;
-    put_be64(k.data + head, at == 0 ? UINT64_MAX : at + QUEUE_CLOCK_S); /* the first one after it */
+    put_be64(k.data + head, at == 0 ? UINT64_MAX : at + QUEUE_CLOCK_S); /* seek before this key */
     enum status s = env_cursor_open(q->a->rows->txn, TABLE_ITEM, &c);
     if (s != OK) {
         rows_fail(q->a->rows, s);
@@ -229,7 +229,7 @@ static bool drop_oldest(struct queue *q, uint64_t before_ms, uint64_t *out_close
     memcpy(q->item_key.data, value.data, value.size);
     q->item_key.size = value.size;
     if (!rows_get(q->a->rows, TABLE_ITEM, &q->item_key, &value)) {
-        rows_delete(q->a->rows, TABLE_CLOSED, &place); /* no item stands behind it */
+        rows_delete(q->a->rows, TABLE_CLOSED, &place); /* its item is missing */
         q->row.closed--;
         return q->a->rows->failed == OK;
     }
@@ -331,7 +331,7 @@ uint32_t queue_expire(struct apply *a, struct bytes what, uint32_t left)
         touched += 2;
     }
     q->row.due = q->row.closed > 0;
-    if (q->row.due) { /* at once when this tick could not do more */
+    if (q->row.due) { /* due at once if this tick could not finish */
         rows_expiry_put(a->rows, closed_ms == 0 ? now_ms : closed_ms + QUEUE_CLOSED_TTL_MS,
                         EXPIRY_QUEUE, key_bytes(&q->key), (struct bytes){NULL, 0});
     }
@@ -366,7 +366,7 @@ enum status apply_queue_forget(struct apply *a, const Mq__QueueForget *c)
     }
     if (!q->row.forgotten) {
         q->row.forgotten = q->row.due = true;
-        q->row.open = q->row.closed = 0; /* given back */
+        q->row.open = q->row.closed = 0; /* queue_end() gives the allowance back */
         rows_expiry_put(a->rows, a->rows->system.time_ms, EXPIRY_QUEUE, key_bytes(&q->key),
                         (struct bytes){NULL, 0});
         queue_end(q);

@@ -39,7 +39,7 @@ static void compare(struct message_row *row, uint16_t bit, struct bytes hash, ui
     bool readable = hash.size == HASH_BYTES;
     bool same = readable && row->hash.size > 0 && memcmp(hashes, hash.data, HASH_BYTES) == 0;
     p->unread &= (uint16_t)~bit;
-    if (readable && !same && !p->agreed && (p->read & ~bit) == 0) { /* nobody contradicts */
+    if (readable && !same && !p->agreed && (p->read & ~bit) == 0) { /* no store disagrees */
         memcpy(hashes, hash.data, HASH_BYTES);
         row->hash.size = HASH_BYTES;
         same = true;

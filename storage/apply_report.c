@@ -34,20 +34,20 @@
 
 struct page {
     const Mq__Report *c;
-    uint32_t mailboxes; /* that the user has */
+    uint32_t mailboxes; /* how many the user has */
     uint32_t home;      /* the store; 0: none */
     uint64_t home_ms;   /* since when */
-    bool begins_home;   /* it is this store, by this report */
-    bool new_home;      /* it is this store, whose last whole report was that of a copy */
-    bool repairs;       /* an administrator has ordered that for the user and this store */
+    bool begins_home;   /* this report makes its store the home */
+    bool new_home;      /* this store is the home, but its last whole report was that of a copy */
+    bool repairs;       /* a repair of this user concerns this store */
     bool restores;      /* this store is the home, and one of two copies fills it again */
     bool stranger;      /* see apply_store_is_stranger() */
     uint32_t owner;
     uint32_t store;
     uint32_t first;
-    uint32_t last; /* shrinks when a bound is met */
+    uint32_t last; /* shrinks when a limit is reached */
     bool full;
-    bool whole; /* no bound was met */
+    bool whole; /* no limit was reached */
     bool leads; /* the record follows this store */
     bool hold;  /* what is removed is held */
     enum lead lead;
@@ -201,7 +201,8 @@ static bool continues(const struct page *p)
            u->to_modseq == p->c->to_modseq && u->next_uid == p->first;
 }
 
-/* The page has another UIDVALIDITY than the mailbox: may this store bring a new generation? */
+/* The page has another UIDVALIDITY than the mailbox. Checks that this store may bring a new
+ * generation. */
 static enum status check_generation(struct apply *a, const struct page *p)
 {
     const struct mailbox_row *m = p->m;
@@ -291,10 +292,10 @@ static bool store_has_room(struct apply *a, const struct mailbox_row *m)
         const struct store_row *s = rows_store_state(a->rows, m->cursors[i].store, false);
         own += s != NULL && s->taker == taker;
     }
-    return allowance_allows(own, m->cursor_count, SLOTS_MAX, 1); /* those being cleared included */
+    return allowance_allows(own, m->cursor_count, SLOTS_MAX, 1); /* also cursors being cleared */
 }
 
-/* Is there room for a new mailbox, or for another store of it? */
+/* Checks that there is room for a new mailbox, or for another store of it. */
 static enum status check_room(struct apply *a, const struct page *p)
 {
     if (p->m != NULL && p->cursor == NULL && !store_has_room(a, p->m)) {
@@ -587,7 +588,7 @@ static void show_pending(struct apply *a, struct mailbox_row *m)
     apply_generation_drop(a, &m->current);
     m->current = m->pending;
     m->current.change = change;
-    m->current.horizon = change; /* whoever followed the old one lists the new one whole */
+    m->current.horizon = change; /* readers of changes must list all again */
     memset(&m->pending, 0, sizeof(m->pending));
     m->held_messages = 0;
     m->lead_uid = m->current.uidnext;
@@ -738,7 +739,8 @@ static bool gave_way(struct apply *a, const struct page *p)
            owner.home.repair == REPAIR_RESTORE && owner.home.store == p->store;
 }
 
-/* A repair leaves such a mailbox if its swap fails. A refusal would keep the old marks. */
+/* True for an empty mailbox with another UIDVALIDITY in a store that does not lead. A repair leaves
+ * such a mailbox if its swap fails. A refusal would keep the old marks. */
 static bool is_given_up(const struct page *p)
 {
     return p->lead == LEAD_FOLLOWS && other_uidvalidity(p) && p->full && p->first <= 1 &&

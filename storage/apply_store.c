@@ -12,7 +12,7 @@
  * The user's home (apply_home.c) leads each mailbox that it has, also while it is silent. If the
  * user has no home, or the home lacks the mailbox, the first store that reports the mailbox leads
  * it. Another store takes the lead from one that has been silent for LEAD_SILENT_MS. The first one
- * leads again with its next report. Who takes the lead compares everything.
+ * leads again with its next report. A store that takes the lead must compare everything.
  *
  * When the leading store loses the mailbox, another store leads at once: the home, else the oldest.
  * The rows stay as they were until that store reports.
@@ -295,7 +295,7 @@ void apply_sums_settle(struct apply *a, const struct store_sums *before, struct 
     if (m != NULL) {
         note_missing(a, m);
     }
-    settle(a, &after, true); /* first what is added: no sum falls below zero on the way */
+    settle(a, &after, true); /* add first, so that no sum falls below zero */
     settle(a, before, false);
 }
 

@@ -15,8 +15,8 @@
 
 #define STEP_MAILBOXES_MAX 32u
 #define STEP_SCAN_MAX      16384u
-#define LOSS_ROWS          8u  /* that a lost mailbox touches: itself, its user, jobs, sums */
-#define SCANS_A_ROW        16u /* so many that are looked at cost as much as one that changes */
+#define LOSS_ROWS          8u  /* a lost mailbox touches its own row, its user, jobs and sums */
+#define SCANS_A_ROW        16u /* looking at so many rows costs as much as changing one */
 
 /* ---- command ---- */
 
@@ -106,7 +106,7 @@ static enum found find_in_user(struct apply *a, struct job_row *j, uint32_t *sca
     return found;
 }
 
-/* Moves on to the next user: no name has this byte. */
+/* Moves the job behind this user. No name contains the byte 1. */
 static void pass_user(struct job_row *j)
 {
     size_t size = strlen(j->user);

@@ -126,7 +126,7 @@ static uint32_t end_tombstones(struct apply *a, const struct due *d, uint32_t le
     }
     struct generation *g = m == NULL ? NULL : generation_of(m, get_be32(d->what.data));
     if (g == NULL) {
-        return 1; /* it went, and its rows with it */
+        return 1; /* the generation is gone, and so are its rows */
     }
     uint64_t now_ms = a->rows->system.time_ms;
     uint64_t due_ms = 0;
@@ -254,7 +254,7 @@ static enum progress clear_slot(struct apply *a, struct job_row *j, uint32_t *le
     }
     bool more = apply_job_uids(a, j, uids, max, &n);
     bool holds = leads || j->kind == JOB_HOLD_SLOT;
-    bool deletes = j->kind == JOB_DELETE_SLOT && m->deleted_ms != 0; /* it may be back */
+    bool deletes = j->kind == JOB_DELETE_SLOT && m->deleted_ms != 0; /* the mailbox may be back */
     for (uint32_t i = 0; i < n && a->rows->failed == OK; i++) {
         apply_message_unmark(a, m, &m->current, uids[i], j->slot, leads || deletes, holds);
         *left -= 4;

@@ -23,7 +23,7 @@
 
 #define STEP_MAILBOXES_MAX 64u
 #define MOVE_SILENT_MS     120000u
-#define DROP_ROWS          8u /* that a removed mailbox touches: itself, its user, jobs, sums */
+#define DROP_ROWS          8u /* a removed mailbox touches its own row, its user, jobs and sums */
 
 /* ---- who has left ---- */
 
@@ -119,7 +119,7 @@ static enum refusal user_stays(struct apply *a, const struct owner_row *owner, u
     return why;
 }
 
-/* In the arena. NULL: rows have failed. */
+/* Copies a text into the arena. NULL: rows have failed. */
 static char *copy_text(struct apply *a, struct bytes text)
 {
     char *copy = arena_alloc(a->arena, text.size + 1);
@@ -132,7 +132,7 @@ static char *copy_text(struct apply *a, struct bytes text)
     return copy;
 }
 
-/* Answers where the user goes. A user who is going already keeps that way. */
+/* Answers where the user goes. A user who is going already keeps the first destination. */
 static enum status plan_move(struct apply *a, struct owner_row *row, uint32_t to)
 {
     bool begins = row->stage == OWNER_LIVES;
@@ -171,7 +171,7 @@ static bool name_ok(const char *user)
            strncmp(user, QUEUE_USER_PREFIX, strlen(QUEUE_USER_PREFIX)) != 0;
 }
 
-/* In the directory. The priority is a copy in the arena, so it outlives a write. */
+/* Reads a user of the directory. The priority is a copy in the arena, so it outlives a write. */
 static bool listed_get(struct apply *a, const char *user, struct user_row *out_row)
 {
     struct key k = key_text(0, apply_text(user));
@@ -257,7 +257,7 @@ enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c)
     return OK;
 }
 
-/* The same row under another name. `from` is absent when this was done before. */
+/* Moves the row to the new name. `from` is absent when this was done before. */
 static enum status rename_owner(struct apply *a, const Mq__UserRename *c)
 {
     struct key from = key_text(0, apply_text(c->user)), to = key_text(0, apply_text(c->to));
@@ -283,7 +283,7 @@ static enum status reserve_name(struct apply *a, const Mq__UserRename *c)
     struct user_row from, to;
     bool listed = listed_get(a, c->user, &from), taken = listed_get(a, c->to, &to);
     if (!listed && taken && to.shard == c->shard) {
-        return OK; /* said twice */
+        return OK; /* a repeated command */
     }
     if (!listed || from.shard != c->shard || (from.flags & USER_OWNER_APPLIED) == 0) {
         return apply_refuse(a, REFUSAL_USER_UNKNOWN);
@@ -319,7 +319,7 @@ enum status apply_user_rename(struct apply *a, const Mq__UserRename *c)
         return c->last ? drop_old_name(a, c) : reserve_name(a, c);
     }
     if (a->rows->system.jobs > 0) {
-        return apply_refuse(a, REFUSAL_USER_JOBS); /* some of them name users */
+        return apply_refuse(a, REFUSAL_USER_JOBS); /* some jobs have the name of a user */
     }
     enum status s = rename_owner(a, c);
     rows_owner_forget(a->rows, apply_text(c->user));

@@ -373,8 +373,8 @@ enum status checkpoint_begin(struct db *s, struct block *configuration,
     return OK;
 }
 
-/* There was no room for the temporary file. Nothing has changed, if a start would still read the
- * old side file. */
+/* True if a start would still read the old side file. A write that failed for lack of space has
+ * then changed nothing. */
 static bool old_side_file_stands(struct db *s, const struct checkpoint *c)
 {
     struct checkpoint_descriptor d;
@@ -390,7 +390,7 @@ enum status checkpoint_finish(struct db *s, struct checkpoint *c,
 {
     enum status status = env_sync(s->env, "checkpoint.data");
     if (status != OK) {
-        db_set_lost(s, STATUS_IO); /* whatever it says: its pages are marked clean now */
+        db_set_lost(s, STATUS_IO); /* the kernel has marked the unwritten pages clean */
         return STATUS_IO;
     }
     status = checkpoint_write(s->disk, s->directory, &c->pin->descriptor);

@@ -3,9 +3,8 @@
 
 #include "storage/apply.h"
 
-#define BASE_ROWS 16u /* owner, lease, session, answer */
-#define CHANGE_ROWS \
-    16u /* a row that is found, written and counted costs as much as so many that are looked at */
+#define BASE_ROWS   16u /* owner, lease, session, answer */
+#define CHANGE_ROWS 16u /* changing one row costs as much as looking at so many */
 #define BYTES_A_ROW 64u /* written */
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -46,7 +45,7 @@ uint32_t command_cost(const Mq__Command *c, size_t size)
             rows += c->read_back->n_messages * CHANGE_ROWS;
             break;
         case MQ__COMMAND__BODY_DICT:
-            rows += c->dict->n_ops * 2 * CHANGE_ROWS; /* the entry and its end */
+            rows += c->dict->n_ops * 2 * CHANGE_ROWS; /* the entry and its expiry row */
             break;
         case MQ__COMMAND__BODY_QUEUE_REPORT:
             rows += (c->queue_report->n_items + c->queue_report->n_missing) * 2 * CHANGE_ROWS;

@@ -60,7 +60,7 @@ static enum status failed(struct db *s, enum status status)
     return status;
 }
 
-/* Is there room on the disk? Committed entries must be applied, or no linearizable read could be
+/* Checks the room on the disk. Committed entries must be applied, or no linearizable read could be
  * answered. So apply uses blocks that were taken ahead, and new commands are refused (disk_low)
  * long before these are used up. If a file system can't give blocks ahead (no fallocate, an I/O
  * error), writing may still succeed; if not, the commit fails. */
@@ -84,8 +84,8 @@ static enum status room_outside(struct db *s)
     return s->disk_low && !ahead ? STATUS_NO_SPACE : OK;
 }
 
-/* Is there room inside the file? It never shrinks, so after many deletions its free pages are room,
- * even on a full disk. */
+/* Checks the room inside the file. The file never shrinks, so after many deletions its free pages
+ * are room, even on a full disk. */
 static bool room_inside(struct db *s)
 {
     uint64_t oldest = UINT64_MAX;
@@ -230,7 +230,7 @@ static enum status commit(struct db *s)
 {
     if (s->txn == NULL && !s->redo) {
         if (s->disk_low) {
-            has_room(s); /* asked again by the caller while it refuses writes */
+            has_room(s); /* the caller polls this while it refuses writes */
         }
         return db_lost(s);
     }

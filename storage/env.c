@@ -233,7 +233,7 @@ static enum status open_databases(struct env *env, const struct env_options *o, 
         mdb_txn_abort(txn);
         return rc == MDB_NOTFOUND ? STATUS_CORRUPT : translate(rc);
     }
-    return translate(mdb_txn_commit(txn)); /* of a reader: only keeps the handles */
+    return translate(mdb_txn_commit(txn)); /* a reader's commit keeps the handles */
 }
 
 static void note_used(struct env *env)

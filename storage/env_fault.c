@@ -81,7 +81,7 @@ static void on_fault(int number)
         }
     }
     signal(number, SIG_DFL);
-    (void)raise(number); /* its default action, once we are out of here */
+    (void)raise(number); /* the default action follows after the return */
 }
 
 void env_catch_faults(void)

@@ -55,8 +55,8 @@ struct check {
     uint32_t page_size;
     uint64_t pages; /* in the file */
     uint64_t txnid;
-    uint8_t *used;                       /* a bit a page */
-    uint8_t taken[PAGE_SIZE_MAX / 16u];  /* a bit each two bytes of the page at hand */
+    uint8_t *used;                       /* one bit for each page */
+    uint8_t taken[PAGE_SIZE_MAX / 16u];  /* one bit for two bytes of the current page */
     const struct env_pages_visit *visit; /* or NULL */
     uint64_t walked;
     enum status status;
@@ -144,7 +144,7 @@ static bool node_place_ok(struct check *c, const uint8_t *page, uint32_t i)
     if (!branch && big) {
         size += 8;
     } else if (!branch) {
-        uint32_t most = ((c->page_size - PAGE_HEAD) / 2 & ~1u) - 2; /* what is longer is big */
+        uint32_t most = ((c->page_size - PAGE_HEAD) / 2 & ~1u) - 2; /* a longer node must be big */
         if (value > most || size + value > most) {
             return false;
         }
@@ -286,7 +286,7 @@ static bool leaf_ok(struct check *c, const struct tree *t, const uint8_t *page)
 {
     for (uint32_t i = 0; i < nodes_of(page); i++) {
         struct node n = node_of(page, i);
-        if (t->kind == TREE_MAIN) { /* nothing but our databases */
+        if (t->kind == TREE_MAIN) { /* the main tree has only our databases */
             if (!expect(c, n.flags == NODE_DATABASE && n.size == DATABASE_BYTES &&
                                get_le32(n.at) == 0 && get_le16(n.at + 4) == 0)) {
                 return false;

@@ -1,8 +1,8 @@
 /* Answers queries: decodes one, begins a read transaction, calls its function, encodes the result.
  *
- * This file answers questions about users, dictionary, leases, digests and the layout;
- * query_mailbox.c and query_queue.c have the others. LMDB can't reuse pages while a reader is open,
- * so every answer is limited. Only `recompute` reads everything. */
+ * This file answers queries about users, the dictionary, digests, settings and the layout. The
+ * query_*.c files have the others. LMDB can't reuse pages while a reader is open, so every answer
+ * is limited. Only `recompute` reads everything. */
 #include "storage/query.h"
 
 #include <string.h>
@@ -294,7 +294,7 @@ static void dict_scan(struct query *q, const Mq__QueryDict *c, uint32_t owner, u
     size_t head = 5 + space.size;
     struct key from = key_dict(owner, space, prefix);
     if (key_dict_hashed(space, prefix)) {
-        from.size -= 16; /* only what is in order */
+        from.size -= 16; /* the hash at the end has no order */
     }
     struct key all = from;
     struct key after = key_dict(owner, space, apply_data(c->after));

@@ -22,7 +22,7 @@
 enum loss_after {
     AFTER_USER = 1,    /* the user is done */
     AFTER_MAILBOX = 2, /* this mailbox of the user is done */
-    AFTER_UID = 3      /* the messages of the mailbox up to this UID are */
+    AFTER_UID = 3      /* the mailbox is done up to this UID */
 };
 
 /* ---- stores ---- */
@@ -198,9 +198,9 @@ struct loss {
     uint32_t limit;
     uint32_t scanned;
     size_t messages;                 /* on this page */
-    bool full;                       /* the page is; `after` says where the next begins */
+    bool full;                       /* the page is full; `after` says where the next begins */
     bool held;                       /* the question is for held deletions */
-    bool large;                      /* or for large ones */
+    bool large;                      /* the question is for large deletions */
     uint32_t places[STORES_MAX + 1]; /* of stores, once asked for */
     Mq__LossMessage **rows;          /* of all mailboxes of the page, one after the other */
     struct bytes user;
@@ -579,7 +579,7 @@ enum status query_loss(struct query *q, const Mq__QueryLoss *c)
         query_fail(q, s);
         return OK;
     }
-    q->bytes = 0; /* what was taken for the tables does not count */
+    q->bytes = 0; /* the arrays above do not count for the page */
     loss_page(l, owners);
     env_cursor_close(owners);
     return OK;

@@ -118,9 +118,9 @@ static bool has_mailbox(const struct mailbox_row *m, uint32_t store)
     return false;
 }
 
-/* A reader sees the mailboxes that its own store has reported, and all of a user who is at home
- * or copied there. A lease opens nothing, because any host may take one for any user. Whoever has
- * no copy of a mailbox does not know its GUID, and so can't report it. */
+/* A reader sees the mailboxes that its own store has reported, and all of a user who is at home or
+ * copied there. A lease opens nothing, because any host may take one for any user. A host without a
+ * copy of a mailbox does not know its GUID, and so can't report it. */
 static bool is_visible(const struct query *q, const struct mailbox_row *m)
 {
     return q->reader == NULL || q->reader_copies || has_mailbox(m, q->reader_store);
@@ -580,7 +580,7 @@ static bool seek_store(struct query *q, const struct mailbox_row *m, void *arg)
 }
 
 struct user_list {
-    uint32_t store; /* whose users are wanted */
+    uint32_t store; /* the store whose users are listed */
     uint32_t limit;
 };
 

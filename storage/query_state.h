@@ -13,15 +13,15 @@ struct query {
     struct db *db;
     struct env_txn *txn;
     struct arena *arena;
-    bool is_short;      /* nothing that reads every pair */
-    const char *reader; /* the store whose host asks; NULL: no host, who sees everything */
+    bool is_short;      /* refuse queries that read every pair */
+    const char *reader; /* the store whose host asks; NULL: the reader sees everything */
     uint32_t reader_store;
     bool reader_copies; /* the user at hand is at home there, is copied there, or moves there */
     struct db_position position;
     struct system_row system;
-    size_t bytes;       /* about, of the rows so far */
+    size_t bytes;       /* the rough size of the answer so far */
     uint64_t scanned;   /* users and mailboxes, for OWNERS_SCAN_MAX */
-    enum status failed; /* of the environment: sticky */
+    enum status failed; /* the first failure */
     Mq__QueryResult result;
 };
 
@@ -36,16 +36,16 @@ ProtobufCBinaryData query_data(struct query *q, struct bytes data);
 uint32_t query_limit(uint32_t asked);
 /* False when the page is full (then more is set). */
 bool query_room(struct query *q, size_t rows, uint32_t limit);
-/* The number of the store q->reader; 0 when the shard does not know it. */
+/* Sets q->reader_store; 0 when the shard does not know that store. */
 void query_find_reader(struct query *q);
-/* Does the store with the number `home` copy its users to this store? */
+/* True if the store with the number `home` copies its users to this store. */
 bool query_copies_to(struct query *q, uint32_t home, const char *store);
-/* Is this user copied to the store q->reader? */
+/* Sets q->reader_copies for this user. */
 void query_know_user(struct query *q, const struct owner_row *owner);
 /* The row of a user; its site is borrowed from the transaction. MOVED: the shard does not have the
  * user. Also INVALID or CORRUPT. */
 enum status query_owner_row(struct query *q, const char *user, struct owner_row *out_row);
-/* The number of a user; 0, with MOVED, when the shard does not have the user. */
+/* The number of a user. MOVED: the shard does not have the user. */
 enum status query_owner(struct query *q, const char *user, uint32_t *out_owner);
 /* False: the page is full. */
 typedef bool query_owner_fn(struct query *q, struct bytes user, const struct owner_row *owner,
@@ -58,10 +58,10 @@ void query_each_mailbox(struct query *q, uint32_t owner, ProtobufCBinaryData aft
                         bool (*each)(struct query *q, const struct mailbox_row *m, void *arg),
                         void *arg);
 char *query_store_name(struct query *q, uint32_t number);
-/* The state of a store with its sums (number 0: the sums of the shard). False: the store is
- * unknown, or the query has failed. */
 /* NULL after a failure. */
 Mq__StoreSums *query_make_sums(struct query *q, const struct store_row *row);
+/* The state of a store with its sums (number 0: the sums of the shard). False: the store is
+ * unknown, or the query has failed. */
 bool query_store_state(struct query *q, uint32_t number, struct store_row *out_row);
 
 /* NULL: neither a home nor a next one. */

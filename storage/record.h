@@ -4,7 +4,8 @@
  * Each table states how many rows it may have, and what removes them:
  *
  *   position    1 row, not replicated: index, term and digest of the last commit
- *   system      the counters of the shard, the fence for changes of users, the layout (directory)
+ *   system      the counters of the shard, the fences of user changes and takeovers, skipped
+ *               entries; in the directory also the layout and the settings
  *   user        directory: one for each user; removed by `user remove`, and when the user has left
  *   owner       one for each user of this shard; removed in the same way (storage/apply_user_end.c)
  *   store       four for each store (name -> number, number -> name, number -> state and sums,
@@ -233,9 +234,10 @@ struct store_row {
     uint32_t number;
     enum store_stage stage;
     uint64_t taker; /* who named it first (storage/apply_allowance.h) */
-    /* The lowest number of a store at the same site; its own number when the site is unknown. */
+    /* The number of one store at the same site, equal for all stores there. Its own number when the
+     * site is unknown. */
     uint32_t place;
-    uint64_t complete_ms; /* all it held then is reported; 0: never told */
+    uint64_t complete_ms; /* all mail of that time is reported; 0: not known */
     uint64_t heard_ms;    /* of its last command */
     uint64_t mailboxes;
     uint64_t messages; /* that it holds */
@@ -245,7 +247,7 @@ struct store_row {
     uint64_t sole_bytes;
     uint64_t waiting_messages; /* the same, without held deletions (apply_waiting.c) */
     uint64_t waiting_bytes;
-    uint64_t missing_messages; /* that others hold in its mailboxes and it does not */
+    uint64_t missing_messages; /* other stores have them in its mailboxes, and it lacks them */
     uint64_t missing_bytes;
     uint64_t diverged;       /* UIDs under which it has another message than the record */
     uint64_t homes;          /* users whose home it is */
@@ -281,7 +283,7 @@ struct generation {
     uint64_t bytes;
     uint64_t change;
     uint64_t horizon;
-    bool tombstones_due; /* an expiry row stands for them */
+    bool tombstones_due; /* the tombstones have an expiry row */
 };
 struct waiting_since {
     uint64_t recorded_ms; /* when the record learned of the message; 0: there is none */
@@ -308,8 +310,8 @@ struct waiting_since key_waiting_since(struct bytes key, uint32_t store);
 struct cursor_row {
     uint32_t store;
     uint8_t slot;
-    bool in_progress; /* a range has begun: full, from, to, next_uid hold */
-    bool compared;    /* modseq holds: a full comparison has ended */
+    bool in_progress; /* a range has begun; full, from_modseq, to_modseq and next_uid are valid */
+    bool compared;    /* a full comparison has ended, so modseq is valid */
     bool full;
     bool new_home; /* the store has become the home, and has not reported all of the mailbox yet */
     uint32_t uidvalidity;
@@ -327,8 +329,8 @@ struct cursor_row {
     uint64_t diverged;   /* UIDs under which the store has another message than the record */
     uint64_t deleted;    /* expunged messages that the store still has */
     uint64_t missing_ms; /* since when it lacks messages of the record; 0: it has all */
-    /* A mark, so that a copy that always lacks the newest messages has an age: how many messages
-     * below this UID, which came before this time, it still lacks. */
+    /* The store still lacks mark_messages below mark_uid, which all came before mark_ms. So a copy
+     * that always lacks the newest messages does not look old. */
     uint32_t mark_uid;
     uint64_t mark_ms, mark_messages;
     struct waiting waiting;
@@ -368,7 +370,7 @@ struct proof {
 struct message_row {
     bool expunged;
     bool held;         /* live, but the store that led the mailbox has lost it */
-    uint8_t last_slot; /* of the store whose words these are; expunged: that took it away */
+    uint8_t last_slot; /* the store that reported it last, or that expunged it */
     uint8_t keyword_count;
     uint16_t slots; /* stores that have it, also if expunged; 0: held, and no store has it */
     /* Stores that have another message under this UID, by its GUID. The record has none of it. */
@@ -377,7 +379,7 @@ struct message_row {
     uint32_t added_s; /* replicated time of its first report */
     uint64_t change;
     uint64_t modseq;
-    int64_t date; /* expunged: replicated time of it */
+    int64_t date; /* of an expunged row: the replicated time of the deletion, in ms */
     uint64_t size;
     struct bytes guid;
     struct bytes hash; /* none, one, or two while the stores disagree */
@@ -389,7 +391,7 @@ struct session_row {
     uint64_t taker;
     uint64_t sequence_max; /* highest seen */
     uint64_t expires_ms;
-    uint64_t due_ms; /* where its expiry row stands */
+    uint64_t due_ms; /* the time of its expiry row */
     uint8_t client_size;
     char client[255];
 };
@@ -469,19 +471,19 @@ enum status allowance_row_decode(struct bytes b, struct allowance_row *out_r);
 size_t job_row_encode(const struct job_row *r, uint8_t *out);
 enum status job_row_decode(struct bytes b, struct job_row *out_r);
 
-/* The row of key_store_copy() has one or two names, with a NUL between them. Is this one of
- * them? */
+/* The row of key_store_copy() has one or two names, with a NUL between them. True if `name` is one
+ * of them. */
 bool store_copies_have(struct bytes row, struct bytes name);
 size_t store_row_encode(const struct store_row *r, uint8_t *out);
 /* number comes from the key. Fails with CORRUPT. */
 enum status store_row_decode(uint32_t number, struct bytes b, struct store_row *out_r);
 
-/* Does the store of this cursor still have the mailbox? */
+/* True if the store of this cursor still has the mailbox. */
 static inline bool mailbox_cursor_live(const struct mailbox_row *m, const struct cursor_row *c)
 {
     return (m->clearing & (1u << c->slot)) == 0;
 }
-/* Does the store of this slot have a message under this UID, this one or another? */
+/* True if the store of this slot has a message under this UID, this one or another. */
 static inline bool message_uid_used(const struct message_row *m, uint8_t slot)
 {
     return ((m->slots | m->others) & (1u << slot)) != 0;

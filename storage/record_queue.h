@@ -27,9 +27,9 @@
 #define ITEM_ROW_BYTES_MAX       (56u * 1024u)
 
 struct queue_row {
-    bool sweeping;  /* a sweep is under way: sweep_ms, next_page hold */
-    bool due;       /* an expiry row stands for the closed items */
-    bool forgotten; /* it goes, by ticks; its counters do not follow */
+    bool sweeping;  /* a sweep is under way, so sweep_ms and next_page are valid */
+    bool due;       /* the closed items have an expiry row */
+    bool forgotten; /* ticks are removing it; its counters are no longer kept */
     uint32_t next_page;
     uint32_t open;
     uint32_t closed;
@@ -48,8 +48,7 @@ struct queue_row {
 
 struct recipient_row {
     uint8_t outcome; /* Mq__QueueRecipient__Outcome */
-    uint8_t
-        told; /* the same: the worst of what members of an alias came to so far; OPEN: nothing */
+    uint8_t told;    /* the worst outcome of an alias member so far; OPEN: none */
     uint64_t at;
     struct bytes address;
     struct bytes orig_address;
@@ -72,7 +71,7 @@ struct item_row {
     uint64_t closed_ms;
     uint64_t close_number;
     uint64_t closed_at;
-    struct token claim; /* zero: its own host's; nothing claims yet */
+    struct token claim; /* always zero: no command sets it */
     struct bytes sender;
     struct bytes successor;
     struct recipient_row recipients[QUEUE_RECIPIENTS_MAX];

@@ -26,7 +26,7 @@ struct cached {
     struct cached *next_bucket;
     struct cached *next_all;
     struct cached *next_unfolded;
-    struct digest hash; /* what the digest has of it */
+    struct digest hash; /* its part of the digest */
     enum table table;   /* TABLE_MAILBOX, TABLE_SESSION or TABLE_STORE (states) */
     bool unfolded;
     bool dirty;
@@ -74,7 +74,7 @@ struct rows {
 
 /* Empties the cache, after a transaction was dropped or before the db opens. */
 void rows_reset(struct rows *r, struct digest digest);
-/* A transaction begins. */
+/* Call it after a transaction has begun. It loads the system row if needed. */
 void rows_begin(struct rows *r, struct env_txn *txn);
 /* Brings the digest up to date. */
 void rows_fold(struct rows *r);

@@ -80,7 +80,7 @@ enum status scrub_before_open(const struct db_options *o, bool look,
     s = look ? env_check_pages(o->disk, f, &d.meta, &visit) : OK;
     disk_close(o->disk, f);
     if (s == OK && marked) {
-        (void)disk_remove(o->disk, mark); /* still there: the next start looks again */
+        (void)disk_remove(o->disk, mark); /* if this fails, the next start checks again */
     }
     return s == OK ? OK
                    : error_set(e, s, "%s: its pages %s: %s", o->directory,

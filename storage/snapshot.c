@@ -108,7 +108,7 @@ enum status snapshot_check(struct snapshot *c, const struct env_pages_visit *vis
 {
     enum status s = env_check_pages(c->db->disk, c->file, &c->pin->descriptor.meta, visit);
     return snapshot_canceled(c) ? STATUS_CANCELED
-                                : s; /* without the pin others wrote to these pages */
+                                : s; /* without the pin the pages may have changed */
 }
 
 void snapshot_close(struct snapshot *c)
@@ -251,8 +251,7 @@ static enum status finish(struct install *i, struct error *e)
         return error_set(e, STATUS_CORRUPT, "%s: the snapshot's first page makes no sense",
                          i->directory);
     }
-    enum status s =
-        verify(i, e); /* opens it: which puts the metas in and syncs the file, pages and all */
+    enum status s = verify(i, e); /* this also writes the meta pages, and syncs the file */
     if (s != OK) {
         return s;
     }
