@@ -12,12 +12,10 @@
 #include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/log_line.h"
-#include "base/must.h"
 #include "base/text.h"
 #include "proto/net/loop.h"
 
