@@ -6,7 +6,6 @@
 #include "storage/db.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/must.h"
 #include "storage/db_state.h"

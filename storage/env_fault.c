@@ -1,7 +1,6 @@
 /* Implements env_fault.h. The signal handler calls only async-signal-safe functions. */
 #include "storage/env_fault.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>

@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-#include "base/must.h"
 #include "storage/query_state.h"
 
 void query_fail(struct query *q, enum status s)

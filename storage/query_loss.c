@@ -12,9 +12,9 @@
  * the user's name. */
 #include <string.h>
 
+#include "base/allowance.h"
 #include "storage/query_state.h"
 #include "storage/record_queue.h"
-#include "storage/apply_allowance.h"
 
 #define LOSS_ROWS_MAX   16384u
 #define LOSS_AFTER_HEAD (1u + MAILBOX_GUID_BYTES + 4u)

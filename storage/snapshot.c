@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/must.h"
 #include "storage/db_state.h"
 
 /* ---- source ---- */
