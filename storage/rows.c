@@ -47,8 +47,7 @@ void rows_begin(struct rows *r, struct env_txn *txn)
     r->system =
         (struct system_row){.next_owner = 1, .next_generation = 1, .next_store = 1, .next_job = 1};
     r->system_hash = (struct digest){0, 0};
-    r->system_stored = rows_get(r, TABLE_SYSTEM, &system_key, &value);
-    if (r->system_stored) {
+    if (rows_get(r, TABLE_SYSTEM, &system_key, &value)) {
         rows_fail(r, system_row_decode(value, &r->system));
         r->system_hash = digest_pair(TABLE_SYSTEM, key_bytes(&system_key), value);
     }
@@ -467,7 +466,6 @@ void rows_flush(struct rows *r)
     if (r->failed == OK) {
         struct bytes value = {r->scratch, system_row_encode(&r->system, r->scratch)};
         rows_fail(r, env_put(r->txn, TABLE_SYSTEM, key_bytes(&system_key), value, false));
-        r->system_stored = true;
     }
 }
 

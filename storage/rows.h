@@ -61,7 +61,6 @@ struct rows {
     struct system_row system;
     struct digest system_hash;
     bool system_loaded;
-    bool system_stored;
     struct cached *buckets[ROWS_BUCKETS];
     struct cached *all;
     struct cached *unfolded;
