@@ -13,7 +13,7 @@
 
 #include <string.h>
 
-#define TICK_ROWS_MAX 3900u /* of COMMAND_ROWS_MAX: the last thing may touch up to STEP_ROWS more */
+#define TICK_ROWS_MAX 3900u /* the last step of a tick may touch up to STEP_ROWS more */
 #define STEP_ROWS     150u
 
 struct due {

@@ -101,8 +101,7 @@ extern const char *const table_names[TABLE_COUNT];
 #define ANSWER_BYTES_MAX       1024u
 #define TOMBSTONES_MAX         100000u
 #define TOMBSTONE_TTL_MS       (30ull * 24 * 3600 * 1000)
-#define KEY_BYTES_MAX          400u  /* longer dictionary keys end in their hash */
-#define COMMAND_ROWS_MAX       4096u /* what one command may touch */
+#define KEY_BYTES_MAX          400u /* longer dictionary keys end in their hash */
 #define SITE_BYTES_MAX         63u
 #define HOME_TEXT_BYTES_MAX    200u     /* what an administrator says about a move */
 #define USER_OWNER_APPLIED     1u       /* flag of UserAssign: the shard has applied the owner */
