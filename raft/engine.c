@@ -199,7 +199,6 @@ uint64_t engine_deadline_ms(const struct engine *e)
     return e->started ? workaround_timer(&e->raft, e->last_tick) : UINT64_MAX;
 }
 
-/* True when the next step would make us leader without a new term (F2). */
 bool engine_elects_itself(const struct engine *e)
 {
     const struct raft *r = &e->raft;
@@ -404,7 +403,7 @@ enum status engine_submit(struct engine *e, uint64_t now_ms, const struct engine
     step.event.submit.n = n;
     status = engine_step_run(e, &step);
     if (status == STATUS_BUSY || status == STATUS_NOT_LEADER || status == STATUS_FULL) {
-        raft_free(e->scratch[0].batch); /* refused: stays ours (U14) */
+        raft_free(e->scratch[0].batch); /* after a refusal the batch stays ours (U14) */
     }
     return status;
 }

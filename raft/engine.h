@@ -26,7 +26,7 @@
 #include "base/buffer.h"
 #include "base/identity.h"
 #include "base/status.h"
-#include "raft/log.h" /* the type and the tag of an entry only */
+#include "raft/log.h" /* for the type and the tag of an entry */
 
 struct engine;
 
@@ -47,11 +47,11 @@ struct engine_configuration {
     struct engine_member members[MEMBERS_MAX];
     uint32_t n;
 };
-/* The payload of an ENTRY_CHANGE (libraft's own encoding). INVALID for an empty one, a doubled
- * or zero id, too many. Errors: NO_MEMORY. */
+/* Makes the payload of an ENTRY_CHANGE, in libraft's own encoding. INVALID: there are no members or
+ * too many, or an id is zero or occurs twice. Also NO_MEMORY. */
 enum status engine_configuration_encode(const struct engine_configuration *c,
                                         struct block **out_block);
-/* Any bytes: MALFORMED unless they are such an encoding, whole, of 1..MEMBERS_MAX members. */
+/* Accepts any bytes. MALFORMED: they are not a whole encoding of 1 to MEMBERS_MAX members. */
 enum status engine_configuration_decode(struct bytes b, struct engine_configuration *out_c);
 
 struct engine_snapshot {
@@ -108,7 +108,7 @@ struct engine_message {
             uint64_t last_index, last_term, configuration_index;
             struct block *configuration;
         } install;
-        /* chosen: a person asked for it. Ours, not libraft's: the shard sets it and looks at it. */
+        /* chosen: an operator asked for the transfer. Only the shard sets and reads it. */
         struct {
             uint64_t last_index, last_term;
             bool chosen;
@@ -129,7 +129,7 @@ struct engine_update {
     const struct engine_message *messages;
     uint32_t messages_n;
     bool commit_changed;
-    uint64_t commit;   /* own maximum: never falls */
+    uint64_t commit;   /* the highest so far: it never falls */
     bool role_changed; /* the role or the known leader */
     enum engine_role role;
     uint64_t leader; /* replica, 0 = not known */
@@ -225,11 +225,11 @@ uint64_t engine_match(const struct engine *e, uint64_t replica); /* leader only;
 bool engine_installing(const struct engine *e);
 bool engine_transferring(const struct engine *e);
 void engine_get_configuration(const struct engine *e, struct engine_configuration *out_c);
-/* The entry of that configuration, committed or not. */
+/* The index of the entry that has the newest configuration, committed or not. */
 uint64_t engine_change_index(const struct engine *e);
 
-/* Tests switch single workarounds off by bit to show the fault they hold off
- * (tests/unit/raft/test_workaround.c). Product code never calls it. */
+/* Tests switch a workaround off to show the fault that it prevents
+ * (tests/unit/raft/test_workaround.c). Product code never does. */
 enum engine_workaround {
     WORKAROUND_PREV0 = 1,
     WORKAROUND_PREVOTE = 2,

@@ -12,7 +12,6 @@ static bool change_valid(const struct engine_entry *entry)
            engine_configuration_decode(engine_block_bytes(entry->payload), &c) == OK;
 }
 
-/* Terms and changes of a run of entries make sense: not falling, within [floor, limit]. */
 bool engine_entries_valid(const struct engine_entry *entries, uint32_t n, uint64_t floor,
                           uint64_t limit)
 {
@@ -37,7 +36,6 @@ void engine_entry_in(const struct engine_entry *from, void *batch, struct raft_e
     }
 }
 
-/* Fills scratch. One small allocation stands for the bytes that the library does not get. */
 enum status engine_entries_in(struct engine *e, const struct engine_entry *entries, uint32_t n)
 {
     void *batch;
@@ -60,8 +58,6 @@ enum status engine_entries_in(struct engine *e, const struct engine_entry *entri
     return OK;
 }
 
-/* The library's own form of an encoded configuration that engine_configuration_decode() has
- * accepted. */
 enum status engine_configuration_in(struct bytes b, struct raft_configuration *out_c)
 {
     struct raft_buffer buffer = {.base = (void *)(uintptr_t)b.data, .len = b.size};

@@ -23,10 +23,10 @@ struct engine {
     bool stepping; /* inside carry_out */
     uint64_t now;
     uint64_t last_tick, leader_heard;
-    uint64_t commit;    /* own maximum */
+    uint64_t commit;    /* the highest so far */
     uint64_t committed; /* as told at the start: the library does not know it yet */
 
-    /* What the last update told. */
+    /* The values of the last update. */
     uint64_t told_term;
     uint64_t told_vote;
     enum engine_role told_role;

@@ -90,7 +90,7 @@ static enum status message_run(struct engine *e, const struct engine_message *m,
     s->event.type = RAFT_RECEIVE;
     s->event.receive.message = to;
     status = engine_step_run(e, s);
-    /* There are no refusals here: whatever is not OK has left the engine half way. */
+    /* The library refuses no message. After any failure the engine is in an unknown state. */
     return status == OK || status == STATUS_NO_MEMORY ? status : STATUS_INTERNAL;
 }
 
@@ -144,7 +144,7 @@ static enum status receive_append(struct engine *e, const struct engine_message 
     const struct engine_entry *entries;
     uint32_t rest;
 
-    if (m->term < e->raft.current_term) { /* only to be answered */
+    if (m->term < e->raft.current_term) { /* the sender only needs our term */
         part.append.n = 0;
         part.append.entries = NULL;
         return append_run(e, &part, true);
@@ -193,7 +193,7 @@ static enum status receive_install(struct engine *e, const struct engine_message
     i->last_index = m->install.last_index;
     i->last_term = m->install.last_term;
     i->conf_index = m->install.configuration_index;
-    i->data.base = raft_malloc(8); /* what stands there is told by our own copy */
+    i->data.base = raft_malloc(8); /* a placeholder: the shard fetches the snapshot itself */
     if (i->data.base == NULL) {
         return STATUS_NO_MEMORY;
     }

@@ -15,10 +15,9 @@
 #include "raft/message.h"
 #include "raft/shard_internal.h"
 
-#define TURNS_MAX 4
-#define LOG_GROW_BYTES \
-    (8ull * 1024 * 1024 * 1024) /* while somebody needs it: some 240 MB of memory */
-#define ROOM_LOOK_MS 250u
+#define TURNS_MAX      4
+#define LOG_GROW_BYTES (8ull * 1024 * 1024 * 1024) /* its entries take about 240 MB of memory */
+#define ROOM_LOOK_MS   250u
 
 void host_fail(struct host *h, enum status s, const char *message_id, const char *text)
 {

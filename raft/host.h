@@ -33,13 +33,13 @@ struct host_options {
     uint32_t heartbeat_ms;        /* 0 = 50 */
     uint32_t segment_bytes;       /* 0 = 64 MiB */
     uint64_t cache_bytes;         /* 0 = 8 MiB */
-    uint64_t retain_bytes;        /* entries kept for voters that lack them, a shard; 0 = 256 MiB */
+    uint64_t retain_bytes;        /* of entries kept for voters that lack them; 0 = 256 MiB */
     uint64_t
         witness_bytes; /* a witness keeps so much log for data voters that lack it; 0 on others */
     uint64_t checkpoint_bytes;  /* of log; 0 = 64 MiB */
     uint32_t checkpoint_ms;     /* 0 = 5,000 */
     uint32_t commit_ms;         /* apply's open transaction; 0 = 5 */
-    uint64_t pending_bytes_max; /* admission a shard: submitted and not yet applied; 0 = 32 MiB */
+    uint64_t pending_bytes_max; /* for each shard: submitted and not yet applied; 0 = 32 MiB */
     bool preference;            /* take leadership back to the preferred site */
     bool protect_writes; /* refuse writes that only one site would have, instead of cutting them */
     uint32_t level;      /* feature level of the cluster (proto/level.h); 0 = 1 */
@@ -67,12 +67,11 @@ struct host_options {
     void (*snapshot_hang_up)(void *arg, struct snapshot_fetch *f);
     /* snapshot_fetch_receive has returned BUSY, which paused the reading. Give that frame again. */
     void (*snapshot_resume)(void *arg, struct snapshot_fetch *f);
-    /* Source: sends one frame. Call snapshot_source_written() when it has left, so that only one
-     * frame is in memory. */
+    /* Sends one frame of a snapshot. Call snapshot_source_written() when it has left, so that only
+     * one frame is in memory. */
     void (*snapshot_send)(void *arg, struct snapshot_source *c, struct block *frame);
     void (*snapshot_end)(
-        void *arg, struct snapshot_source
-                       *c); /* the source has said all: close the connection after what was sent */
+        void *arg, struct snapshot_source *c); /* close the connection when all frames have left */
     void *arg;
 };
 
@@ -111,8 +110,8 @@ struct host_tuning {
 void host_tune(struct host *h, const struct host_tuning *t);
 
 /* Takes FRAME_RAFT, FRAME_MARKS and FRAME_READ_* from an authenticated node. Foreign or malformed
- * frames are counted and dropped; the status says why: MALFORMED, NO_SHARD, WRONG_EPOCH, WRONG_NODE
- * or NO_MEMORY. CLOSED: the host has failed or is frozen. */
+ * frames are dropped; the status says why: MALFORMED, NO_SHARD, WRONG_EPOCH, WRONG_NODE or
+ * NO_MEMORY. CLOSED: the host has failed or is frozen. */
 enum status host_receive(struct host *h, node_id from, const struct frame *f);
 void host_peer_up(struct host *h, node_id node);
 void host_peer_down(struct host *h, node_id node);

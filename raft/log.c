@@ -338,7 +338,7 @@ uint64_t log_append(struct log *l, shard_id shard, uint64_t first,
 {
     struct log_shard *s = must_find(l, shard);
     if (l->failed != OK) {
-        return s->last_sequence; /* never durable: the owner is about to hear of it and end */
+        return s->last_sequence; /* never durable: on_failed will end the process */
     }
     must(first >= s->ring.first);
     must(first <= log_ring_last(&s->ring) + 1);

@@ -89,7 +89,7 @@ struct log_options {
     uint32_t segment_bytes; /* 0 = LOG_SEGMENT_BYTES; small in tests */
     uint64_t cache_bytes;   /* budget of cached payloads, all shards; 0 = 8 MiB */
     uint64_t retain_bytes;  /* most bytes of segments; admission refuses beyond; 0 = 4 GiB */
-    uint64_t grow_bytes;    /* more than that, up to here, while the disk has three times as much */
+    uint64_t grow_bytes;    /* the log may grow so far, with a quarter of the disk space */
     uint64_t reserve_bytes; /* free disk space never used for entries; 0 = 128 MiB */
     struct clock *clock;    /* NULL = clock_system; for statistics and log_unsynced_ms */
     void (*on_durable)(void *arg, uint64_t sequence);
@@ -109,7 +109,7 @@ struct log;
 enum status log_open(const struct log_options *o, struct log **out_log, struct error *e);
 /* Call it when log_idle() is true: completions must have run. NULL is ok. */
 void log_close(struct log *l);
-/* Nothing queued and no job in flight. */
+/* True when nothing is queued and no job runs. */
 bool log_idle(const struct log *l);
 
 /* The newest state of a shard. Borrowed until it changes. */
@@ -156,7 +156,7 @@ uint64_t log_durable_sequence(const struct log *l);
 uint64_t log_generation(const struct log *l);
 /* True when `bytes` more of entries may be admitted (disk reserve, retain limit, queue bound). */
 bool log_has_room(const struct log *l, uint64_t bytes);
-/* The most bytes that may be admitted now. */
+/* The most bytes that the log may hold now. It depends on the free disk space. */
 uint64_t log_bytes_max(const struct log *l);
 /* Bytes from the oldest needed position to the end. */
 uint64_t log_retained_bytes(const struct log *l);

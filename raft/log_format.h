@@ -6,8 +6,8 @@
  * the last batch may be whole and old.
  *
  * Sums are XXH3-64 with the seed, which is drawn once a log and never leaves it: a payload cannot
- * pretend to be a batch. A head's own sum has seed 0. A list has two sums of its own, so that of a
- * damaged batch it can still be told whose records it held.
+ * pretend to be a batch. A head's own sum has seed 0. The list of shards has two sums of its own,
+ * so recovery can still tell which shards had records in a damaged batch.
  *
  * Failure: each _decode function and log_head_next() return MALFORMED for anything that is not
  * whole and exact. */
@@ -45,7 +45,7 @@
 #define LOG_NO_SHARD         UINT32_MAX
 #define LOG_NUMBER_MAX       (1u << 30) /* of a segment */
 #define LOG_SEQUENCE_MAX \
-    (1ull << 62) /* of a record, a generation, an index; none can come from us */
+    (1ull << 62) /* of a record, a generation or an index; no log gets so far */
 
 enum log_kind {
     KIND_ENTRY = 1,      /* cuts everything at or above its index, then is the entry there */
@@ -83,7 +83,7 @@ struct log_head {
 
 struct log_head_shard {
     uint32_t shard;
-    bool damaged;       /* a gap in its log was charged before this head */
+    bool damaged;       /* recovery found a gap in its log before this head */
     uint32_t entries_n; /* 0, or all of [first, last] stand here */
     uint64_t first;
     uint64_t last;

@@ -17,8 +17,8 @@
 #include "raft/log_format.h"
 #include "raft/log_ring.h"
 
-/* Tests switch a rule off to see its hazard (docs/design/log.md). Product code never does. For the
- * whole process. */
+/* Tests switch a rule off to see its hazard (docs/design/log.md). That holds for the whole process.
+ * Product code never does it. */
 enum log_rule {
     LOG_RULE_W1 = 1,
     LOG_RULE_W2 = 2,
@@ -43,7 +43,7 @@ struct log_segment {
 
 /* Used only during recovery. */
 struct log_replay {
-    bool known;      /* `seen` is what the last record of this shard was */
+    bool known;      /* `seen` is the sequence of this shard's last record */
     bool positioned; /* ring.first is where the shard's log really stands, also when empty */
     bool gapped;     /* records are missing; ring holds what came after, before what came earlier */
     bool suspect;    /* records of it may be missing */
@@ -60,8 +60,8 @@ struct log_shard {
     uint64_t last_sequence; /* of its last record, as queued */
     uint64_t stamp;         /* of the batch that was planned last with it */
     bool damaged;
-    /* The same, after all batches that were written so far: what a segment head at this place would
-     * say. */
+    /* The shard after all batches that were written so far. A segment head at this place would have
+     * these values. */
     struct {
         struct block *state;
         uint64_t snapshot_index;
@@ -171,8 +171,8 @@ struct log {
 
     uint64_t sync_us[LOG_SYNC_SAMPLES];
     uint32_t sync_n;
-    uint64_t pending_since_ms; /* oldest record that is not durable was queued then */
-    uint64_t behind_since_ms;  /* the same, behind the batch that is being written */
+    uint64_t pending_since_ms; /* when the oldest record that is not durable was queued */
+    uint64_t behind_since_ms;  /* when the oldest record behind the running batch was queued */
 };
 
 /* log.c */

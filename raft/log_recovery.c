@@ -358,7 +358,7 @@ static enum status walk_batches(struct walk *w, struct log_segment *seg, uint32_
             s = take_mark(w, seg, at, &f);
             continue;
         }
-        if (!continues(w, &f.batch)) { /* it may, behind a head that is not whole */
+        if (!continues(w, &f.batch)) { /* behind a damaged head the batch may continue the log */
             s = hole(w, seg, *at, f.at, f.batch.previous_sequence);
         }
         *at = f.at;
@@ -379,7 +379,7 @@ static enum status enter_segment(struct walk *w, struct log_segment *seg,
     *out_at = LOG_BLOCK_BYTES;
     enum status s = read_head(w, seg, &h, &p, &ignored);
     if (s != OK || h.number == 0) {
-        w->out->fresh_segment = true; /* its head is damaged: have a new one */
+        w->out->fresh_segment = true; /* its head is damaged, so write a new one */
         log_warn("event=log.head_damaged segment=%u", seg->number);
         return s;
     }
@@ -437,7 +437,7 @@ static enum status walk_segments(struct walk *w, uint32_t first, uint32_t last)
     w->after_newest = w->newest == 0;
     for (uint32_t number = first; number <= last && s == OK; number++) {
         struct log_segment *seg = log_segment_find(w->log, number);
-        if (seg == NULL) { /* the next head or batch will say up to where */
+        if (seg == NULL) { /* the next head or batch shows where the hole ends */
             before = NULL;
             w->damage = true;
             s = log_replay_hole(w->log, NULL, 0, false);

@@ -19,7 +19,7 @@ struct log_ring {
     uint32_t head;
     uint32_t count;
     uint64_t first;       /* index of the oldest; where the next one goes when empty */
-    uint64_t cached_from; /* no payload below, but those that stay */
+    uint64_t cached_from; /* below it only payloads that stay are cached */
     uint64_t *cached;
 };
 

@@ -95,7 +95,7 @@ static void on_name(void *arg, const char *name)
         char path[PATH_MAX];
         if (path_of(li->log, path, id, ".new") == OK) {
             (void)disk_remove(li->log->options.disk,
-                              path); /* what a crash left; it is tried again next time */
+                              path); /* left by a crash; the next start tries again */
         }
     } else if (strcmp(end, ".log") == 0) {
         if (li->n == LOG_SEGMENTS_MAX) {
@@ -198,7 +198,7 @@ struct log_segment *log_segment_find(const struct log *l, uint32_t number)
 static bool is_free(const struct log *l, const struct log_segment *seg)
 {
     return seg->number < l->needed_durable && seg != l->current &&
-           seg->file != NULL; /* one being made is above */
+           seg->file != NULL; /* a new segment has no file yet */
 }
 
 struct log_segment *log_segment_find_free(const struct log *l)

@@ -314,7 +314,7 @@ static void update_first_segment(struct log_shard *s)
     const struct log_slot *slot = log_ring_find(&s->ring, s->written.first);
     if (slot != NULL && slot->segment != 0) {
         s->written.first_segment = slot->segment;
-    } /* else what is queued replaces it, and until that is written the old one counts */
+    } /* else a queued record replaces the entry, and the old segment counts until it is written */
 }
 
 static enum status take_queue(struct log *l, uint32_t n, uint64_t bytes)

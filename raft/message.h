@@ -1,9 +1,9 @@
 /* Engine messages as FRAME_RAFT frames between nodes, and back.
  *
- * Happy path: the sender fills in m->append.entries from the log -> message_encode() -> one
- * counted block for the transport -> message_peek() tells the receiver which shard and epoch it
- * is for -> message_decode() -> engine_receive() -> message_in_deinit(). Failure: MALFORMED for
- * any bytes that message_encode() could not have written; nothing is kept then.
+ * Normal path: the sender fills in m->append.entries from the log -> message_encode() -> one
+ * counted block for the transport -> message_peek() tells the receiver which shard and epoch it is
+ * for -> message_decode() -> engine_receive() -> message_in_deinit(). Failure: MALFORMED for any
+ * bytes that message_encode() could not have written; nothing is kept then.
  *
  * The header is fixed and little-endian, no protobuf: this is the hot path.
  *    0 u8 layout (1)   1 u8 kind   2 u8 flags (1 granted, 2 pre-vote, 4 disrupt leader,
@@ -67,8 +67,8 @@ struct message_in {
     struct block *configuration;
 };
 
-/* from and to are the message's. TOO_BIG over the limits above, INVALID when entries are not
- * filled in. Errors: NO_MEMORY. */
+/* The frame gets `from` and `to` of the message, not of the envelope. TOO_BIG: over the limits
+ * above. INVALID: the entries are not filled in. Also NO_MEMORY. */
 enum status message_encode(const struct message_envelope *env, const struct engine_message *m,
                            struct block **out_frame);
 /* Reads only the envelope, to find out which shard the message is for. Errors: MALFORMED. */
@@ -79,7 +79,7 @@ enum status message_decode(const struct frame *f, struct message_envelope *out_e
 void message_in_deinit(struct message_in *m);
 /* Writes the note into an encoded FRAME_RAFT or FRAME_MARKS. Other frames stay as they are. */
 void message_put_note(struct block *frame, const struct marks_note *note);
-/* Of a FRAME_MARKS. Errors: MALFORMED. */
+/* Reads the note of a FRAME_MARKS. Errors: MALFORMED. */
 enum status message_get_note(const struct frame *f, struct marks_note *out_note);
 
 #endif

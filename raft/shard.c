@@ -365,7 +365,7 @@ void shard_carry_out(void *arg, const struct engine_update *u)
     if (u->entries_changed) {
         carry_entries(s, u);
     }
-    carry_role(s, u); /* before messages: what is kept is the leader's to say */
+    carry_role(s, u); /* before the messages, because a leader's carry the keep levels */
     if (u->install) {
         shard_install_begin(s, &u->snapshot);
     }

@@ -1,15 +1,14 @@
 /* One shard replica: ties the engine to the log, the state machine, and the peers. All on the
  * loop.
  *
- * Happy path of a write: shard_submit() appends the command to the open batch -> the batch
- * closes into an entry when the log can take it (shard_turn) -> engine_submit() -> carry_out
- * puts it into the log and sends it to the peers -> log durable and a majority has it -> commit
- * -> apply job -> result -> done().
- * Of a linearizable read: shard_read() -> one round to all voters in this term -> applied and
- * committed up to the noted index -> done(OK): the caller begins its read transaction now. On a
- * follower the leader is asked for the index first. Outcomes: applied = answered from apply.
- * refused = certainly not and never applied. unknown = leadership was lost, or the deadline
- * passed, with the command already in an entry. */
+ * Normal path of a write: shard_submit() appends the command to the open batch -> the batch closes
+ * into an entry when the log can take it (shard_turn) -> engine_submit() -> carry_out puts it into
+ * the log and sends it to the peers -> the log is durable and a majority has it -> commit -> apply
+ * job -> result -> done(). Normal path of a linearizable read: shard_read() -> one round to all
+ * voters in this term -> applied and committed up to the noted index -> done(OK): the caller begins
+ * its read transaction now. On a follower the leader is asked for the index first. A write is
+ * *applied* (apply has answered), *refused* (it is never applied) or *unknown* (the leadership
+ * ended or the deadline passed while it was in a batch). */
 #ifndef MQ_RAFT_SHARD_H
 #define MQ_RAFT_SHARD_H
 
@@ -34,8 +33,8 @@ struct shard;
 
 enum submit_outcome { SUBMIT_APPLIED = 1, SUBMIT_REFUSED = 2, SUBMIT_UNKNOWN = 3 };
 
-/* Requests; memory is the caller's until done(), which is called exactly once, never from inside
- * shard_submit/shard_read. */
+/* A request. The caller owns its memory. done() is called exactly once, and never from inside
+ * shard_submit() or shard_read(). */
 struct shard_submit {
     /* in */
     struct bytes
@@ -49,8 +48,7 @@ struct shard_submit {
     void (*done)(struct shard_submit *r);
     /* out */
     enum submit_outcome outcome;
-    enum status
-        status; /* APPLIED: what apply said (OK or a named refusal of the command) ; else why */
+    enum status status; /* APPLIED: OK, or why apply refused the command; else the reason */
     uint64_t index, term;
     struct block *result; /* encoded mq.Result or NULL; the caller unrefs */
     bool cross_site;      /* data voters of two sites have it on disk */
@@ -139,11 +137,11 @@ struct shard_view {
     uint64_t leader_age_ms; /* since this leader was first known here */
     node_id leader_before;  /* 0 = none known */
     enum move_cause cause;  /* why it leads, as known here */
-    node_id lost;           /* whose loss began it; 0 = nobody's */
+    node_id lost;           /* the leader whose loss caused the move; 0 = none */
     uint64_t silent_ms;     /* for how long that one had not been heard */
     unsigned moves;         /* changes of leader in the last ten minutes */
     uint64_t quiet_ms;      /* the preference rests for so long yet; UINT64_MAX: for ever */
-    node_id handed_to;      /* we handed it over, last of all to that node; 0 = never */
+    node_id handed_to;      /* the node to which we last handed over; 0 = never */
     enum handover handed_why;
     uint64_t handed_age_ms;
     struct shard_peer_view peers[MEMBERS_MAX];
@@ -160,17 +158,17 @@ void shard_read(struct shard *s, struct shard_read *r);
 /* Completes as soon as everything applied by now is visible to readers (local reads with a
  * minimum position). */
 void shard_read_local(struct shard *s, struct shard_read *r, uint64_t min_index);
-/* Leader only; fails silently after an election timeout: look at the view. A manual one keeps
- * the preference quiet for 10 min. Errors: NOT_LEADER, BUSY, NOT_FOUND (no other member), INVALID
- * (a witness, or no voter). */
+/* Asks the leader to hand over. That may fail silently after an election timeout, so look at the
+ * view. Afterwards the preference rests for 10 minutes. Errors: NOT_LEADER, BUSY, NOT_FOUND (no
+ * other member), INVALID (a witness, or no voter). */
 enum status shard_transfer(struct shard *s, node_id to);
-/* Leader, stopped before exactly this entry: appends a skip (raft/skip.h). OK: it is in the log,
- * and the replicas go on once it is committed. CONFLICT: the leader is not stopped before this
- * entry. BUSY: ask again. Also the failures of engine_submit(). */
+/* The leader appends a skip for this entry (raft/skip.h). OK: the skip is in the log, and the
+ * replicas go on once it is committed. CONFLICT: the leader is not stopped before this entry. BUSY:
+ * ask again. Also the failures of engine_submit(). */
 enum status shard_skip(struct shard *s, uint64_t index, uint64_t term);
-/* Its stored state was found damaged. A leader hands over; a snapshot replaces the state once
- * another replica leads and is in order, so that a mistake of ours that calls all of them damaged
- * does not take the last one. */
+/* Reports that the stored state is damaged. A leader hands over. A snapshot replaces the state only
+ * when another replica leads and is in order. Otherwise a mistake of ours that calls all replicas
+ * damaged would remove the last one. */
 void shard_repair(struct shard *s);
 /* Takes members and cross_site of o. Our replica must be among the members. */
 void shard_set_wishes(struct shard *s, const struct shard_options *o);

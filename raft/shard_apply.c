@@ -248,7 +248,7 @@ static void on_apply_fetched(struct log_fetch *f)
     a->fetching = false;
     s->dirty = true;
     if (f->status == STATUS_CORRUPT ||
-        f->status == STATUS_IO) { /* nobody can apply it here: a later state replaces it */
+        f->status == STATUS_IO) { /* the entry is unreadable, so a later snapshot must replace it */
         log_error("event=shard.log_unreadable shard=%u name=%s first=%llu n=%u status=%s",
                   s->o.shard, s->o.name, (unsigned long long)f->first, f->n,
                   status_name(f->status));

@@ -196,7 +196,7 @@ static void work_begin(struct job *j)
     const struct state_machine *m = &s->o.machine;
     c->status = m->ops->checkpoint_begin(m->self, c->descriptor.configuration,
                                          c->descriptor.configuration_index, &c->checkpoint);
-    if (c->status == OK) { /* it has committed all; this one only says what falls due */
+    if (c->status == OK) { /* all is committed: this call only reads what is due */
         (void)m->ops->commit(m->self, &s->applier.job_due);
     }
 }
@@ -335,7 +335,7 @@ void shard_checkpoint_turn(struct shard *s)
     uint64_t configuration_index;
     struct block *configuration = shard_configuration_at(s, a->applied, &configuration_index);
     if (configuration == NULL) {
-        return; /* the change is not told yet: soon */
+        return; /* the configuration is not known yet; a later turn has it */
     }
     block_unref(c->descriptor.configuration);
     memset(&c->descriptor, 0, sizeof(c->descriptor));

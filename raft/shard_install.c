@@ -17,7 +17,7 @@
 #define FAILURES_MAX       3
 #define STOPPED_RETRY_MS   5000
 #define STOPS_AFTER        3     /* checkpoints that the others had time for */
-#define STOPS_AFTER_MS_MAX 15000 /* meanwhile nobody reads */
+#define STOPS_AFTER_MS_MAX 15000 /* the replica serves no reads meanwhile */
 #define HOPELESS_MS        5000
 
 static void take_descriptor(struct shard *s, uint64_t index, uint64_t term,
@@ -106,8 +106,7 @@ static bool installable(const struct shard *s, const struct sm_descriptor *d)
         return d->term == s->log_state.snapshot_term;
     }
     const struct log_entry *e = log_entry_find(l, s->o.shard, d->index);
-    return e == NULL ||
-           e->term == d->term; /* none: one below the first, which the snapshot covers */
+    return e == NULL || e->term == d->term; /* NULL: the index lies just below the log */
 }
 
 void shard_install_fetched(struct shard *s, enum status status, const struct uuid *environment,

@@ -68,14 +68,13 @@ struct shard_peer {
 
 #define MOVES_KEPT 16
 
-/* How leadership came to where it is, and where we let it go to. */
+/* The last change of leader, and the last handover by this replica. */
 struct shard_moves {
     uint64_t leader, before; /* replicas; the last known one, and the one before it */
     uint64_t term;
     uint64_t since_ms;
     enum move_cause cause;
-    uint64_t
-        lost; /* replica whose loss began it, 0 = nobody's, and for how long it had been silent */
+    uint64_t lost; /* the replica whose loss caused the change; 0 = none */
     uint64_t silent_ms;
     uint64_t asked_ms;          /* somebody handed it to us; 0 = never */
     uint64_t at_ms[MOVES_KEPT]; /* of the last changes, a ring */
@@ -99,8 +98,8 @@ struct pending_entry {
 struct shard_writer {
     struct batch_builder builder;
     struct list open;        /* submits in the builder, in order */
-    struct list backlog;     /* those that wait for their turn, as they came */
-    struct fair_queue turns; /* the same, as they go */
+    struct list backlog;     /* submits that wait for their turn, in order of arrival */
+    struct fair_queue turns; /* the same submits, in the order of their turns */
     struct load open_load;
     struct pending_entry *entries; /* ring of PENDING_ENTRIES_MAX */
     uint32_t entries_first, entries_n;
@@ -207,7 +206,7 @@ struct shard {
     enum shard_state state;
     char text[160];
     struct engine *engine;
-    struct log_state log_state; /* ours of the last put; configuration counted */
+    struct log_state log_state; /* as last put into the log; configuration is counted */
     uint64_t hold_sequence;     /* messages wait for this */
     struct list held;
     uint32_t held_n;
@@ -229,7 +228,7 @@ struct shard {
     uint64_t witness_terms_paid_ms; /* when the terms that witnesses have raised no longer count */
     struct fitness fitness;
     uint64_t full_since_ms; /* no space for writes; 0 = there is */
-    bool muted;             /* our log hangs and nobody takes over: the others are to elect */
+    bool muted;             /* our log hangs: we send nothing, so that the others elect */
     struct shard_peer peers[MEMBERS_MAX];
     struct shard_early early;
     struct keep_levels keep; /* as the leader last said */
@@ -244,7 +243,7 @@ struct shard {
      * entries are readable. */
     uint64_t rotten_index;
     bool dirty;
-    uint64_t stop_index; /* applied when the stop was asked: its last checkpoint reaches it */
+    uint64_t stop_index; /* applied at host_stop(); the last checkpoint must reach it */
     bool closing;
     struct job open_job;
     struct uuid open_environment;
@@ -292,12 +291,12 @@ struct shard {
         dropped_total, early_total;
 };
 
-/* Tests take single rules out to show what they hold off (tests/unit/raft/test_host.c). Product
- * code never sets it. */
+/* Tests switch a rule off to show what it prevents (tests/unit/raft/test_host.c). Product code
+ * never does. */
 enum shard_rule { SHARD_RULE_W6 = 1, SHARD_RULE_HOLD = 2, SHARD_RULE_ROUND = 4 };
 extern unsigned shard_rules_off;
 
-/* It has only 64-bit words. */
+/* The file is encoded word by word, so all fields must have 64 bits. */
 struct marks_file {
     uint64_t key[4];  /* of our own marks */
     uint64_t verdict; /* enum past */
@@ -311,7 +310,7 @@ struct host_marks {
     struct mark own;
     uint64_t checked[NODES_MAX + 1]; /* marks_note.checked */
     bool heard[NODES_MAX + 1];       /* in this life */
-    bool voted;                      /* the same, in any shard */
+    bool voted;                      /* in this life, in any shard */
     uint64_t await_until_ms, told_ms, told_sequence;
     uint64_t saved_ms; /* 0: save at once */
     bool unsaved, saving, saves_verdict;
@@ -363,7 +362,7 @@ void host_marks_tell(struct host *h, node_id to);
 /* Call it before the message that came with the note. It may silence all replicas. */
 void host_marks_heard(struct host *h, node_id from, const struct marks_note *note);
 void host_retire(struct host *h);
-/* The disk has that, so no restart can bring an entry that was applied into an election. */
+/* True when the retirement is durable. No restart can then bring the node into an election. */
 bool host_retired_for_good(const struct host *h);
 void host_marks_tick(struct host *h, uint64_t now_ms);
 /* After a start a replica takes no part until each voter has shown its mark of us, or for a moment.
@@ -450,16 +449,17 @@ void shard_writer_results(struct shard *s, const struct sm_results *results, uin
 void shard_writer_complete(struct shard *s);
 /* shard_time.c */
 uint64_t shard_time_ms(const struct shard *s);
-/* Leader: may a batch be stamped? Not yet, for a moment, after an outage of all. */
+/* True when the leader knows the time for a batch. After an outage of all nodes that takes a
+ * moment. */
 bool shard_time_begin(struct shard *s);
 void shard_time_tick(struct shard *s);
 bool shard_clock_off(const struct shard *s);
-/* Applied entries were stamped by a leader whose clock may be a little faster: time goes on from
- * there, and does not wait for this node's. */
+/* Moves the time up to that of the applied entries, because their leader's clock may be a little
+ * faster than ours. */
 void shard_time_applied(struct shard *s);
-/* What the leader said with a heartbeat; 0: it does not know. */
+/* Takes the time from a message of the leader; 0: the leader does not know it. */
 void shard_time_heard(struct shard *s, uint64_t time_ms);
-/* What can be applied: committed, and durable here. */
+/* The highest index that can be applied: it is committed, and durable here. */
 static inline uint64_t shard_decided(const struct shard *s)
 {
     return s->commit < s->stored ? s->commit : s->stored;
@@ -472,15 +472,15 @@ void shard_lose_environment(struct shard *s, enum status why);
 bool shard_apply_behind(const struct shard *s);
 /* For how long apply has not moved although it has something to do. */
 uint64_t shard_apply_stuck_ms(struct shard *s, uint64_t now_ms);
-/* A commit of all that is applied went well: readers see it. */
+/* Call it when all applied entries are committed to the db, so that readers see them. */
 void shard_apply_committed(struct shard *s);
 /* shard_skip.c */
-/* Looks for new ones among the committed entries. True: from a state at `from` this replica gets
+/* Looks for new skips among the committed entries. True: from a state at `from` this replica gets
  * past the entry that it could not apply. */
 bool shard_skips_look(struct shard *s, uint64_t from);
-/* Of that entry; 0: there is none. */
+/* The term of the entry that could not be applied; 0: there is none. */
 uint64_t shard_barred_term(const struct shard *s);
-/* Index of a skip of that entry, committed or not; 0: none. */
+/* The index of a skip of the entry that could not be applied, committed or not; 0: none. */
 uint64_t shard_skip_ahead(const struct shard *s);
 /* shard_read.c */
 void shard_reader_init(struct shard *s);
@@ -494,12 +494,12 @@ void shard_receive_index(struct shard *s, const struct frame *f, node_id from);
 void shard_receive_index_ack(struct shard *s, const struct frame *f, node_id from);
 /* shard_checkpoint.c */
 void shard_checkpoint_turn(struct shard *s);
-/* A witness that has no more room for what a data site lacks. */
+/* True for a witness that has no more room for the entries that a data site lacks. */
 bool shard_log_full(const struct shard *s);
-/* The same for a replica without its state: it only lets go of log that it holds back. */
+/* Cuts the log of a replica that has lost its state, when it holds back too much. */
 void shard_checkpoint_lost(struct shard *s);
-/* Its entries above `after`, up to and with index, hold back more of the common log than may be
- * kept for anybody. */
+/* True when the entries above `after`, up to and including index, hold back more of the common log
+ * than one shard may. */
 bool shard_holds_too_much(const struct shard *s, uint64_t after, uint64_t index);
 /* shard_install.c */
 void shard_install_begin(struct shard *s, const struct engine_snapshot *snapshot);
@@ -511,15 +511,15 @@ void shard_install_cancel(struct shard *s);
 bool shard_install_hopeless(const struct shard *s, uint64_t now_ms);
 void shard_install_give_up(struct shard *s);
 void shard_install_restart(struct shard *s); /* only the engine, from disk */
-/* After an install: true for a message that must wait until the leader knows of it; tells the
- * leader. */
+/* Tells the leader of a finished install. True: drop the message, because the leader does not know
+ * of the install yet. */
 bool shard_install_settling(struct shard *s, const struct engine_message *m, uint64_t now_ms);
 /* shard_lead.c */
 void shard_lead_tick(struct shard *s, uint64_t now_ms);
-/* It can't lead while its log hangs: no vote would become durable. When the disk answers, late
- * votes would only disturb. */
+/* False while the log hangs, because no vote would become durable, and late votes would only
+ * disturb. Also false while the replica awaits marks. */
 bool shard_may_campaign(const struct shard *s);
-/* Lets go of a handover whose target has everything, or that took too long. */
+/* Starts the transfer when its target has all entries. Gives up a handover that takes too long. */
 void shard_handover_turn(struct shard *s);
 /* How well this replica could lead, as it tells the others. */
 enum fitness_grade shard_grade(const struct shard *s);
@@ -529,11 +529,11 @@ bool shard_handing_over(const struct shard *s);
 /* What stays in the logs, as the leader knows it. `member` is told what is safe without its own
  * state; MEMBERS_MAX: all count. */
 struct keep_levels shard_keep_levels(const struct shard *s, uint32_t member);
-/* A leader takes no writes: only one site would have them, and the cluster is not to go on so. */
+/* True when the leader refuses writes that only one site would have (protect_writes). */
 bool shard_protects(const struct shard *s);
 /* shard_early.c */
 void shard_early_lost(struct shard *s, node_id node, uint64_t round_trip_us);
-/* A (pre-)vote was granted: whoever got it goes first. */
+/* We have granted a vote or pre-vote, so that candidate goes first. */
 void shard_early_granted(struct shard *s, uint64_t now_ms);
 void shard_early_tick(struct shard *s, uint64_t now_ms);
 /* shard_view.c */
@@ -542,7 +542,7 @@ uint64_t shard_lag_ms(const struct shard *s, uint64_t match, uint64_t now_ms);
 void shard_lag_sample(struct shard *s, uint64_t now_ms);
 void shard_lag_forget(struct shard *s); /* another leads */
 /* shard_moves.c */
-/* After each step: who leads now (0 = not known), in the current term. */
+/* Call it after each step, with the leader of the current term (0 = not known). */
 void shard_moves_follow(struct shard *s, uint64_t leader, uint64_t term, uint64_t now_ms);
 /* We hand over to that node. */
 void shard_moves_handed(struct shard *s, node_id to, enum handover why, uint64_t now_ms);
@@ -552,9 +552,9 @@ enum status snapshot_fetch_start(struct shard *s, node_id node, uint64_t min_ind
                                  uint64_t max_index, struct snapshot_fetch **out_f);
 void snapshot_fetch_cancel(struct snapshot_fetch *f); /* frees when its job is done */
 bool snapshot_fetch_busy(const struct snapshot_fetch *f);
-/* Written so far; *out_size: of all, 0 = not told yet. */
+/* The bytes written so far. *out_size: of the whole snapshot; 0 = not known yet. */
 uint64_t snapshot_fetch_bytes(const struct snapshot_fetch *f, uint64_t *out_size);
-/* Of the state that it brings; 0 = not told yet. */
+/* The index of the snapshot; 0 = not known yet. */
 uint64_t snapshot_fetch_index(const struct snapshot_fetch *f);
 /* snapshot_source.c */
 void snapshot_sources_close(struct host *h);

@@ -213,8 +213,8 @@ static void transfer_to(struct shard *s, uint32_t member, uint64_t now_ms, enum 
     (void)hand_over(s, now_ms, member, why, false);
 }
 
-/* U22: sends an empty AppendEntries with prev = match every 50 ms on the control channel. So a
- * large transfer on the bulk channel delays no heartbeat. */
+/* U22: sends an empty AppendEntries with prev = match every heartbeat_ms on the control channel. So
+ * a large transfer on the bulk channel delays no heartbeat. */
 static void send_heartbeats(struct shard *s, uint64_t now_ms)
 {
     if (s->role != ENGINE_LEADER || now_ms < s->heartbeat_ms + s->host->o.heartbeat_ms) {

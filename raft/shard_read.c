@@ -15,7 +15,7 @@
 
 #define RESEND_MS 50
 #define READ_ID_LIFE_SHIFT \
-    40 /* ids of a life; an answer to an earlier life must not answer a question of this one */
+    40 /* each life has its own ids, so that a late answer fits no new question */
 
 /* A read of another node, which only needs the confirmed index. */
 struct remote_read {

@@ -190,7 +190,7 @@ void shard_open_environment(struct shard *s, const struct uuid *environment)
     host_job(s->host, LANE_SCRUB, &s->open_job);
 }
 
-/* Says why this replica must not take part, or NULL. */
+/* Says why this replica must not take part. NULL: it may. */
 static const char *why_refused(const struct shard *s, const struct log_state *st)
 {
     if (st->removed) {

@@ -181,8 +181,7 @@ static bool close_batch(struct shard *s)
     }
     struct engine_entry entry = {
         .term = engine_term(s->engine), .type = ENTRY_COMMAND, .payload = block};
-    remember_entry(
-        s, index); /* before the step: it may lose the leadership, which settles what waits */
+    remember_entry(s, index); /* before the step, which may end the leadership and all requests */
     enum status status = engine_submit(s->engine, host_now(s->host), &entry, 1);
     block_unref(block);
     if (status != OK) {
@@ -407,8 +406,7 @@ void shard_writer_results(struct shard *s, const struct sm_results *results, uin
     }
     while (w->entries_n > 0 && pending_at(w, 0)->index <= applied) {
         struct pending_entry *p = pending_at(w, 0);
-        while (!list_empty(
-            &p->submits)) { /* applied without a result for it: say no more than we know */
+        while (!list_empty(&p->submits)) { /* apply gave no result for it */
             finish(s, container_of(p->submits.next, struct shard_submit, link), SUBMIT_UNKNOWN,
                    STATUS_UNKNOWN_OUTCOME);
         }

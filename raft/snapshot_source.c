@@ -4,8 +4,8 @@
  * comes back -> head -> data; each piece is read on the snapshot thread after the one before has
  * left -> end.
  *
- * After a broken connection the pin stays for a while, so that the receiver can resume. No pin
- * outlives the growth that the state machine states.
+ * After a broken connection the pin stays for a while, so that the receiver can resume. The state
+ * machine ends a pin when the db has grown too much.
  *
  * A source may be freed while its job waits for the snapshot thread. The job then goes on without
  * an owner. When there are too many of these, new requests are refused BUSY. */
@@ -207,7 +207,7 @@ static void send_data(struct snapshot_source *c)
 static void free_now(struct snapshot_source *c)
 {
     if (c->pin != NULL) {
-        if (c->status != OK || !c->head_sent) { /* of no more use: nobody can name it */
+        if (c->status != OK || !c->head_sent) { /* no receiver can resume it */
             close_pin(c->host, c->pin);
         } else {
             park_pin(c->host, c->pin, c->complete ? PARKED_COMPLETE_MS : PARKED_MS);

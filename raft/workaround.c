@@ -1,4 +1,4 @@
-/* Implements workaround.h. Each function says which fault it keeps away, and why that is enough. */
+/* Each function says which fault it prevents, and why that is enough. */
 #include "raft/workaround.h"
 
 #include "base/must.h"
@@ -35,8 +35,8 @@ uint64_t workaround_term_of(const struct raft *r, uint64_t index)
     uint64_t term = 0;
 
     if (n > 0 && index > t->offset && index <= t->records[(t->front + n - 1) % t->size].index) {
-        /* A record holds the last index of its term: the first from behind whose predecessor
-         * ends below. */
+        /* A record holds the last index of its term. Go back to the oldest record that reaches the
+         * index. */
         do {
             n--;
             term = t->records[(t->front + n) % t->size].term;

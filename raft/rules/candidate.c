@@ -103,7 +103,7 @@ uint64_t candidate_rests_ms(const struct candidate_rest *r, uint64_t now_ms)
     return since_ms < r->rest_ms ? r->rest_ms - since_ms : 0;
 }
 
-/* As the leader says. Without its word, as far as the observer knows. */
+/* Uses the leader's report. Without one it uses what the observer knows. */
 static uint64_t contact_age_ms(const struct observation *o, const struct observed_shard *s,
                                const struct observed_replica *r)
 {

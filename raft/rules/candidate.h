@@ -7,7 +7,7 @@
 #include "raft/rules/observation.h"
 #include "base/sentence.h"
 
-#define CANDIDATE_CONTACT_MS  1000u /* an answer this fresh */
+#define CANDIDATE_CONTACT_MS  1000u /* the oldest answer that counts */
 #define CANDIDATE_LAG_ENTRIES 64u   /* the engine brings the target up before it hands over */
 
 enum candidate_check {
@@ -48,7 +48,7 @@ struct candidate_rest {
     uint64_t lost_ms, rest_ms; /* 0: it has lost nothing */
 };
 void candidate_lost(struct candidate_rest *r, uint64_t now_ms);
-/* The rest of that time. */
+/* How long the member must still wait. */
 uint64_t candidate_rests_ms(const struct candidate_rest *r, uint64_t now_ms);
 
 /* The candidate as an observer of the cluster sees it. */

@@ -13,8 +13,8 @@
 
 #include "base/identity.h"
 
-#define CLOCKS_AGE_MS_MAX   2000u /* an older reading of a peer's clock is none */
-#define CLOCKS_ERROR_MS_MAX 1000u /* half the round trip of a reading; a slower one is none */
+#define CLOCKS_AGE_MS_MAX   2000u /* an older reading of a peer's clock is ignored */
+#define CLOCKS_ERROR_MS_MAX 1000u /* half the round trip; a slower reading is ignored */
 #define CLOCKS_APART_MS_MAX \
     5000u /* from the median; replicated time that is further ahead goes at half speed */
 

@@ -30,7 +30,7 @@ struct fair_queue {
     struct list firsts;                /* the first item of each client, by start */
     struct list buckets[FAIR_BUCKETS]; /* the same, by client */
     uint64_t clock;                    /* start of the last one that had its turn */
-    uint64_t served[FAIR_SERVED];      /* until when clients were whose last item has left; some
+    uint64_t served[FAIR_SERVED];      /* where a client without items starts again; some
                                           share a slot, and are then served as one */
 };
 

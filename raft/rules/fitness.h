@@ -30,10 +30,10 @@ struct fitness_view {
 struct fitness {
     enum handover now;  /* what hinders it */
     uint64_t since_ms;  /* of now */
-    bool log_hangs;     /* whatever `now` names: no vote can be recorded either */
-    uint64_t ended_ms;  /* the last one; 0 = there was none */
-    uint64_t quiet_ms;  /* behind its end */
-    uint64_t looked_ms; /* last time */
+    bool log_hangs;     /* so no vote can be recorded, whatever `now` is */
+    uint64_t ended_ms;  /* when the last hindrance ended; 0 = there was none */
+    uint64_t quiet_ms;  /* the quiet time after ended_ms */
+    uint64_t looked_ms; /* of the last fitness_look() */
 };
 
 /* How well a member could lead. */
@@ -44,7 +44,7 @@ enum fitness_grade fitness_grade(const struct fitness *f, uint64_t now_ms);
 /* The worst grade of a successor that a leader with this hindrance accepts. */
 enum fitness_grade fitness_successor(const struct fitness *f, uint64_t now_ms,
                                      uint32_t election_timeout_ms);
-/* As the end of "it hands over: ..."; a literal. */
+/* Returns a literal that ends the sentence "it hands over: ...". */
 const char *handover_text(enum handover why);
 
 #endif

@@ -30,8 +30,7 @@ struct keep_voter {
     uint64_t fetching; /* index of the snapshot that it fetches; 0: none */
 };
 
-/* The levels for a shard's voters, as its leader knows them. Entries above commit are promised to
- * nobody. */
+/* The levels for a shard's voters, as its leader knows them. No level lies above commit. */
 struct keep_levels keep_levels(const struct keep_voter *voters, unsigned n, uint64_t commit);
 
 struct keep_view {

@@ -16,7 +16,7 @@
 #define LAG_LIMIT_MS        5000u /* yellow */
 #define LAG_LIMIT_ORANGE_MS 30000u
 #define LAG_PREDICT_MS      900000u  /* a breach within a quarter of an hour is yellow now */
-#define LAG_HORIZON_MS      3600000u /* later than an hour is never */
+#define LAG_HORIZON_MS      3600000u /* a later breach counts as none */
 #define LAG_FLOOR_MS        500u     /* below it a slope is noise */
 #define LAG_PREDICT_FLOOR_MS \
     2000u /* below it a predicted breach is no alarm yet: a burst looks like that */

@@ -17,7 +17,7 @@ enum handover {
     HANDOVER_SPACE, /* writes are refused: no space */
     HANDOVER_LOG,   /* a write of the log has waited too long for its sync */
     HANDOVER_APPLY, /* committed entries have waited too long for the apply thread */
-    HANDOVER_CLOCK, /* the node's clock is wrong: it can lead, and others do it better */
+    HANDOVER_CLOCK, /* the node's clock is wrong: it leads only if no other node can */
     HANDOVER_STOPPING,
     HANDOVER_WITNESS,    /* it keeps no state */
     HANDOVER_PREFERENCE, /* another site is preferred */

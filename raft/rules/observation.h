@@ -20,9 +20,9 @@
 #include "raft/rules/move.h"
 
 #define AGE_UNKNOWN UINT64_MAX
-#define SAID_MS_MAX 1000u /* words older than this are not of now */
-#define DEAF_MS_MIN 2000u /* who speaks and has not heard another for so long does not hear it */
-#define RETURNED_MS 5000u /* heard for so long without a break, it is back for everybody */
+#define SAID_MS_MAX 1000u /* an older report does not count as current */
+#define DEAF_MS_MIN 2000u /* a node that has not heard another for so long is cut off from it */
+#define RETURNED_MS 5000u /* a node that is heard for so long without a break is back */
 #define SETTLING_MS 5000u /* so long after its start a node may not have heard all others yet */
 
 /* A feed that has reported within the last day. */
@@ -40,7 +40,7 @@ enum link_answer {
     ANSWER_TIMEOUT  /* no connection can be made */
 };
 
-/* How a node hears another one, in its own words. */
+/* How a node hears another one, as the node itself reports it. */
 struct observed_link {
     uint64_t
         heard_age_ms; /* now, not when it was said; counted from its start when it never heard it */
@@ -51,7 +51,7 @@ struct observed_link {
     unsigned breaks; /* how often it was lost in the last minutes, not by a restart of the other */
 };
 
-/* What a node has slots or memory for, each with its limits. */
+/* The resources of a node that too many connections can use up. */
 enum crowd { CROWD_HANDSHAKES, CROWD_NODES, CROWD_CLIENTS, CROWD_SNAPSHOTS, CROWD_ANSWERS, CROWDS };
 
 /* Connections that were ended because there was no room for them. */
@@ -72,11 +72,11 @@ struct observed_node {
     enum maintenance maintenance;
     uint64_t until_ms; /* when the maintenance ends, Unix time */
     bool speaks;
-    uint64_t said_age_ms; /* since its last words came; 0 for the observer */
-    uint64_t up_ms;       /* how long it ran when it said them */
+    uint64_t said_age_ms; /* since its last report came; 0 for the observer */
+    uint64_t up_ms;       /* how long it had run at that report */
     uint64_t stall_ms,
         stall_age_ms;      /* it stood still for so long, so long ago; AGE_UNKNOWN: never */
-    enum node_state state; /* in its last words; what follows is valid when it speaks */
+    enum node_state state; /* in its last report; the rest is valid when it speaks */
     char details[128];     /* of the state, for people; may be empty */
     uint64_t disk_free_bytes, disk_total_bytes, sync_us;
     uint64_t certificate_left_ms; /* AGE_UNKNOWN: not known */
@@ -146,7 +146,7 @@ struct observed_shard {
     } full;
     struct deleted_mail deleted;
     int before;         /* place of the leader before; -1 = none known */
-    int lost;           /* place of the one whose loss began it; -1 = nobody's */
+    int lost;           /* place of the leader whose loss caused the move; -1 = none */
     uint64_t silent_ms; /* for how long that one had not been heard */
     enum handover why;  /* MOVE_HANDOVER; HANDOVER_NONE: not known */
     unsigned moves;     /* changes of leader in the last ten minutes */
@@ -158,7 +158,7 @@ struct observation {
     bool replaced;       /* not bootstrapped, because others have seen this node with data */
     uint64_t running_ms; /* for so long the observer has had its shards open */
     bool quorum;         /* a majority confirmed this view just now */
-    bool local;          /* none was asked to: the observer's own view is what was wanted */
+    bool local;          /* no majority was asked to confirm it */
     uint64_t wall_ms;
     const char *note; /* what it says of itself when it has no quorum; "" = nothing */
     struct observed_node *nodes;
@@ -173,9 +173,9 @@ struct observation {
 /* True when the observer has just started, or the cluster has just been bootstrapped. What the
  * observer has not heard is unknown then, and not lost. */
 bool observation_settling(const struct observation *o);
-/* True when the observer waits for the first words of that node, and no other node misses it. */
+/* True when the observer waits for the first report of that node, and no other node misses it. */
 bool observation_awaited(const struct observation *o, unsigned place);
-/* True when the last words of that node were that it stops, and nothing newer is known of it. */
+/* True when the last report of that node said that it stops, and nothing newer is known of it. */
 bool observation_stopped(const struct observation *o, unsigned place);
 /* Does `a` hear `b`? Only a recent report of `a` counts, and `b` must have been heard within
  * limit_ms before it. A node that just stood still gets that time on top. */
