@@ -1,4 +1,4 @@
-/* The table of keys, and what can only be said about several of them together. */
+/* The table of keys, and the checks that concern several keys. */
 #include "node/config.h"
 
 #include <ini.h>

@@ -1,6 +1,6 @@
-/* The configuration file of mailquorumd: one row a key in config.c, which is also what
- * --print-config shows. Cluster-wide settings are replicated and not in files. Fails with a
- * sentence that names file, line and, for a slip of the keyboard, the key that was meant. */
+/* The configuration file of mailquorumd. config.c has one row for each key, and --print-config
+ * shows these rows. Settings of the whole cluster are replicated, and are not in files. An error
+ * names the file, the line and, after a typing mistake, the key that was meant. */
 #ifndef MQ_NODE_CONFIG_H
 #define MQ_NODE_CONFIG_H
 

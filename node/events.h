@@ -37,14 +37,15 @@ struct events {    /* zeroed = empty */
 /* object, key: copied; key may be NULL. */
 void events_add(struct events *e, const char *id, enum event_severity severity, const char *object,
                 const char *key, const char *format, ...) __attribute__((format(printf, 6, 7)));
-/* The same was told within the last minute: whoever causes it again and again does not push out
- * what others have caused. */
+/* True when the last minute has an event with this id and object. Callers then add none, so that
+ * one repeated cause does not push other events out. */
 bool events_told(const struct events *e, const char *id, const char *object);
-/* The same, of an object that has EVENTS_OWN_MAX events with this id already. */
+/* Like events_told(), but only for an object that has EVENTS_OWN_MAX events with this id
+ * already. */
 bool events_crowded(const struct events *e, const char *id, const char *object);
-/* The oldest that is still there with a sequence above `after`; NULL = none. */
+/* The oldest event with a sequence above `after`; NULL = none. */
 const struct event *events_after(const struct events *e, uint64_t after);
-/* Some above `after` are gone. */
+/* True when the ring has dropped events above `after`. */
 bool events_lost(const struct events *e, uint64_t after);
 /* out_m borrows from e. */
 void event_encode(const struct event *e, Mq__EventView *out_m);

@@ -66,7 +66,7 @@ static int manual(bool of_file)
     return EXIT_OK;
 }
 
-/* Is it worth trying again without anybody having changed a file? */
+/* True when another start may succeed although no file has changed. */
 static bool may_pass(const char *message_id)
 {
     static const char *const ids[] = {"MQ-DATA-LOCKED", "MQ-DATA-IO", "MQ-LOG-OPEN",

@@ -19,7 +19,7 @@
 #define STOP_MS_MAX  10000u
 #define DRAIN_MS_MAX 1000u
 #define STATUS_MS    5000u
-#define HANG_MS      30000u /* of one job on the log's or the apply thread: it never ends */
+#define HANG_MS      30000u /* a log or apply job that takes so long counts as hung */
 
 /* ---- what the host wants of us ---- */
 
@@ -178,8 +178,8 @@ static void tell_systemd(struct node *n, uint64_t now_ms)
                 leads);
 }
 
-/* Its leaderships went to others long before. A process that cannot write gets no more watchdog
- * notices, so that systemd may start it again. */
+/* A process whose log or apply thread hangs sends no more watchdog notices, so that systemd may
+ * restart it. Other nodes lead its shards by then. */
 static void feed_watchdog(struct node *n, uint64_t now_ms)
 {
     uint64_t log_ms = executor_threads_busy_ms(n->loop.threads, LANE_LOG);
@@ -367,7 +367,7 @@ static enum status open_host(struct node *n, struct error *e)
     return host_open(&o, &n->self.host, e);
 }
 
-/* As many descriptors as we may have, and no more strangers than that leaves room for. */
+/* Raises the limit of descriptors, and decides how many of them connections may use. */
 static struct descriptors_allowance raise_descriptors(struct node *n)
 {
     struct rlimit r;

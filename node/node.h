@@ -1,5 +1,5 @@
-/* One running mailquorumd: everything it is made of, embedded. node.c builds it up, wires raft/'s
- * host to the links, runs it and takes it down. Nouns find each other through here. */
+/* One running mailquorumd, with all its parts embedded. node.c opens the parts, gives each the
+ * others that it needs, runs the loop, and closes them. */
 #ifndef MQ_NODE_NODE_H
 #define MQ_NODE_NODE_H
 
@@ -64,7 +64,7 @@ struct node {
     uint64_t drain_until_ms;
     bool data_open, loop_open, listener_open;
     uint64_t notified_ms, watchdog_ms, watchdog_sent_ms;
-    bool hangs; /* the log's or the apply thread: told once */
+    bool hangs; /* the log or apply thread hangs, and that has been logged */
 };
 
 /* The facts that are known before anything is open. */
@@ -83,11 +83,11 @@ static inline struct self node_facts(struct node *n)
 
 /* Gives each noun what it needs of the others. The facts are known. Errors: NO_MEMORY. */
 enum status node_wire(struct node *n);
-/* Everything up to listening; refusals say message id and what to do. Errors: INVALID, NO_KEY,
- * WRONG_NODE, and those of the parts that it opens. */
+/* Opens all parts and listens. A refusal has a message id and says what to do. Errors: INVALID,
+ * NO_KEY, WRONG_NODE, and those of the parts that it opens. */
 enum status node_open(struct node *n, const struct config *c, bool anew, struct error *e,
                       const char **out_message_id);
-/* Until a signal or a failure; the exit code. */
+/* Runs until a signal or a failure, and returns the exit code. */
 int node_run(struct node *n);
 /* False: as loop_deinit(). Then end the process with _exit(), for exit() waits for that thread. */
 bool node_close(struct node *n);

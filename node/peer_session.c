@@ -114,8 +114,7 @@ enum status peer_session_frame(struct session *s, const struct frame *f)
         case FRAME_READ_ACK:
         case FRAME_READ_INDEX:
         case FRAME_READ_INDEX_ACK:
-            /* The host counts what it drops. A frame for a shard that does not run here yet is no
-             * reason to hang up. */
+            /* A frame for a shard that does not run here yet is no reason to hang up. */
             (void)host_receive(n->self.host, s->peer, f);
             return OK;
         case FRAME_PING:

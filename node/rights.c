@@ -75,7 +75,7 @@ static enum status own_store(const struct asker *a, const char *store, struct er
     return is(a->identity.store, store) ? OK : foreign(a, "store", store, e);
 }
 
-/* Site "": the certificate does not tell it. */
+/* A message may leave the site empty. */
 static enum status own_site(const struct asker *a, const char *site, struct error *e)
 {
     return site[0] == '\0' || is(a->identity.site, site) ? OK : foreign(a, "site", site, e);

@@ -1,5 +1,6 @@
 /* Decodes the question, checks the rights of the operator, and starts the task. The leader of a
- * shard does its switchover and skips its entries. The node that was asked does everything else. */
+ * shard does its switchover and skips its entries. The leader of the directory changes users. The
+ * node that was asked does everything else. */
 #include "node/admin/admin.h"
 
 #include "node/admin/assigner.h"

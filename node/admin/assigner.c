@@ -32,7 +32,7 @@
 
 enum step {
     STEP_ASSIGN, /* in the directory */
-    STEP_OWNER,  /* in the shard, as all without a remark */
+    STEP_OWNER,  /* in the shard, like each step without a comment */
     STEP_NOTE,   /* in the directory */
     STEP_ASSIGNED,
     STEP_EMPTY,
@@ -129,7 +129,7 @@ static uint64_t term_led(const struct assigner *a)
     return leads && a->service->self->me->role != ROLE_WITNESS ? directory->term : 0;
 }
 
-/* The shard behind this one; SHARD_DIRECTORY behind the last. */
+/* The next shard; SHARD_DIRECTORY after the last. */
 static shard_id shard_behind(const struct assigner *a, shard_id shard)
 {
     while (++shard < SHARDS_MAX) {
@@ -251,7 +251,7 @@ static void give_up(struct assignment *t)
     }
 }
 
-/* To submit the command again would not help. */
+/* True when another submit of the command would not help. */
 static bool refused_for_good(const struct assignment *t, const struct response *response)
 {
     bool may_refuse = t->step == STEP_ASSIGN || t->step == STEP_EMPTY || t->step == STEP_RESERVE ||

@@ -55,7 +55,7 @@ static void take(struct journal *j, const struct incident *i)
     j->service->admin->incident = &j->newest;
 }
 
-/* The turns of an incident are events, so the next step puts them into its timeline. */
+/* Each change of an incident becomes an event, which the next step puts into its timeline. */
 static void tell(const struct journal *j)
 {
     struct events *ring = j->service->self->events;

@@ -176,7 +176,7 @@ static void see_replica(const struct build *b, shard_id shard, struct observed_r
     }
 }
 
-/* The leader before says why it handed over. */
+/* Only the former leader knows why it handed over. */
 static void see_why(const struct build *b, struct observed_shard *s)
 {
     const Mq__NodeView *v = s->before == (int)b->o->self

@@ -1,7 +1,7 @@
-/* What this node does that takes long: it fetches a snapshot, takes a checkpoint, or verifies.
- * `clusterctl op` shows these operations. One that has ended stays in the table until its slot is
- * needed. Nothing depends on the table: if it is full, operation_begin() returns NULL, and the
- * other functions take that. */
+/* The long-running operations of this node: it fetches a snapshot, takes a checkpoint, or verifies.
+ * `clusterctl op` shows them. An ended operation stays in the table until its slot is needed.
+ * Nothing depends on the table: if it is full, operation_begin() returns NULL, and the other
+ * functions accept NULL. */
 #ifndef MQ_NODE_OPERATIONS_H
 #define MQ_NODE_OPERATIONS_H
 

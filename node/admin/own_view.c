@@ -371,7 +371,7 @@ static void disk_done(struct job *j)
 
 /* ---- sending ---- */
 
-/* A witness must not learn the names of users. */
+/* A witness must not learn which users have lost or deleted mail. */
 static void send_view(struct own_view *v, bool to_witnesses)
 {
     const struct layout_node *nodes = v->self->layout->nodes;

@@ -44,7 +44,7 @@ struct own_view {
 };
 
 void own_view_tick(struct own_view *v, uint64_t now_ms);
-/* As of now. The caller frees it. NULL without memory. */
+/* Builds the view of this moment. The caller frees it. NULL without memory. */
 Mq__NodeView *own_view_new(struct own_view *v);
 
 #endif

@@ -24,7 +24,7 @@ struct plan {
 };
 
 void plan_init(struct plan *p);
-/* The hash changes with it. */
+/* Adds the value to the hash of the plan. */
 void plan_cover(struct plan *p, uint64_t value);
 /* name: a literal. At most PLAN_LINES_MAX. */
 void plan_precondition(struct plan *p, const char *name, bool ok, const char *format, ...)
@@ -32,7 +32,7 @@ void plan_precondition(struct plan *p, const char *name, bool ok, const char *fo
 /* Adds a line about what the operation changes. False: the plan is full. */
 bool plan_fact(struct plan *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void plan_copy(struct plan *to, const struct plan *from);
-/* False: the plan was asked for, or may not be applied, and that was the answer. */
+/* True: carry the plan out. False: the request is answered, with the plan or with a refusal. */
 bool plan_agreed(struct request *r, struct plan *p, bool apply, const char *hash);
 void plan_finish(struct request *r, struct plan *p, Mq__Outcome outcome, enum status s,
                  const char *text);

@@ -1,5 +1,5 @@
-/* The status of the whole cluster, as far as this node honestly knows it: its own view, and what
- * the others said within the last second. Older reports count as unknown.
+/* The status of the whole cluster, as far as this node knows it: its own view, and what the others
+ * said within the last second. Older reports count as unknown.
  *
  * `quorum` is true only if a linearizable read of the directory succeeded during this request. With
  * `local` the node does not try, and `local_majority` says whether it hears a majority. */
@@ -382,7 +382,7 @@ static bool has_shadows(const struct feed_table *feeds)
 }
 
 /* Only the settings say that a silent host has accepted mail alone. A node that has just caught up
- * would promise too much with those that it has in force. */
+ * waits for the newest settings, or its status would promise too much. */
 static void on_read(struct shard_read *q)
 {
     struct status_task *t = container_of(q, struct status_task, read);

@@ -39,8 +39,8 @@ static bool has_role_in(const struct admin *admin, const Mq__NodeView *own,
     return leader != NULL && leader->term == term;
 }
 
-/* True when the node has in each shard exactly the role that the layout wants. A shard that has
- * long had no leader holds up only a node that leaves, and whose vote it may still get. */
+/* True when the node has in each shard the role that the layout wants. A shard that has long had no
+ * leader counts only if `needed`: a leaving node that is heard may still give it a vote. */
 static bool has_roles(const struct steward *s, const struct admin *admin, node_id node, bool needed)
 {
     const Mq__Layout *f = admin->self->layout->message;

@@ -1,5 +1,5 @@
-/* What the tasks of operators share: the nouns that they ask, a way to wait, and the answer. A task
- * finds them as request->service->admin. */
+/* What the tasks of operators share: the parts of the node that they ask, a way to wait, and the
+ * answer. A task finds them as request->service->admin. */
 #ifndef MQ_NODE_TASK_H
 #define MQ_NODE_TASK_H
 
@@ -32,13 +32,13 @@ struct admin {
     struct list tasks; /* struct task, link */
 };
 
-/* Waits for time. Embedded in a task that does not end at once. */
+/* A task that does not end at once embeds this, and gets each tick. */
 struct task {
     struct list link;
     void (*tick)(struct task *t, uint64_t now_ms); /* may free the task */
 };
 
-/* Packs the result and ends the request. text NULL: of the status. */
+/* Packs the result and ends the request. text NULL: the usual text of the status. */
 void task_finish(struct request *r, Mq__Outcome outcome, enum status s, const char *text,
                  const Mq__AdminResult *result);
 

@@ -2,8 +2,9 @@
 
 #include "storage/record.h"
 
-/* The shard that keeps the record; 0: none has it. The word of the directory counts least. A record
- * that is about to end loses to any other, and dictionary entries exist nowhere else. */
+/* The shard that keeps the record; 0: none has it. A record that is about to end loses to any
+ * other. Then dictionary entries count, because they exist nowhere else. The directory's choice
+ * counts least. */
 static shard_id find_keeper(const struct user_facts *f)
 {
     shard_id keeper = 0;

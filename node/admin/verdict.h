@@ -30,7 +30,7 @@ struct verdict_view {
 void verdict_view_fill(struct verdict_view *v, const struct observation *o, Mq__StatusView *view);
 void verdict_view_explain(struct verdict_view *v, const struct observation *o,
                           const struct observed_shard *s);
-/* lag_course and eta_ms of a replica whose lag is known. */
+/* Sets lag_course and eta_ms of a replica whose lag is known. */
 void verdict_view_eta(Mq__ReplicaView *r, uint64_t limit_ms);
 
 #endif

@@ -133,7 +133,7 @@ static uint64_t now_of(const struct verify *v)
     return v->request->service->self->loop->now_ms;
 }
 
-/* Replicas that are done, and the nodes whose answers are missing, each once. */
+/* Tells the operation how many replicas have answered, and which nodes have not. */
 static void progress(struct verify *v)
 {
     struct admin *admin = v->request->service->admin;
@@ -332,7 +332,7 @@ static void on_index(struct request *own, const struct response *a)
             send_to(deep, row, s->index);
         }
     }
-    row_done(&s->rows[0]); /* the one we held */
+    row_done(&s->rows[0]); /* the extra one in s->waiting */
 }
 
 static void shard_begin(struct verify_shard *s)

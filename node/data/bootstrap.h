@@ -22,8 +22,8 @@ struct bootstrap {
 };
 
 void bootstrap_init(struct bootstrap *f, struct self *self, struct shards *shards);
-/* Starts the shards of a bootstrapped node; a blank one begins to wait. Again after each new
- * layout. */
+/* Starts the shards of a bootstrapped node; a blank one begins to wait. Call it again after each
+ * new layout. */
 void bootstrap_start(struct bootstrap *f);
 /* Another node has greeted. blank: that node is not bootstrapped yet. knows_us: it has seen this
  * node bootstrapped. */

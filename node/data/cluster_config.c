@@ -1,4 +1,3 @@
-/* Reading the newest settings, and putting them in force. */
 #include "node/data/cluster_config.h"
 
 #include <stdio.h>

@@ -29,8 +29,8 @@ struct cluster_config {
     uint8_t query[CLUSTER_CONFIG_QUERY_MAX];
     bool dirty, querying;
     uint64_t looked_ms;
-    /* Indexes of the directory: it has applied so far, the look under way began there, and the
-     * settings in force are at least so new. */
+    /* Indexes of the directory. applied: its last applied entry. looks_at: where the running look
+     * began. taken: the settings in force are at least so new. */
     uint64_t applied, looks_at, taken;
     uint32_t level;                  /* the cluster's feature level, as far as this node has read */
     struct setting_list user_shards; /* node/data/user_rule.h */

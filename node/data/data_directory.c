@@ -324,7 +324,7 @@ static bool is_succeeded(const struct data_directory *d, const Mq__Layout *layou
     return is;
 }
 
-/* The identity goes last: with it, no start takes what is left for a new directory. */
+/* The identity moves last. While it is there, no start takes the rest for a new directory. */
 static enum status put_aside(struct data_directory *d, struct error *e)
 {
     static const char *const names[] = {"log", "shards", "peers", "incarnation", "identity"};

@@ -1,5 +1,5 @@
-/* The data directory: to which node it belongs, and that only one process works on it (agreement.md
- * section 8, I1 I2 I4).
+/* The data directory: to which node it belongs, and that only one process works on it (I1, I2 and
+ * I4 in docs/design/agreement.md).
  *
  *   DATA/lock          held with flock() by the running process
  *   DATA/identity      cluster, bootstrap, node, format, machine, inode and birth of the lock file;

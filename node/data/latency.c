@@ -1,4 +1,3 @@
-/* Two windows count: the one that is being filled, and the one before. */
 #include "node/data/latency.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
 /* How long writes took lately: a histogram of two windows. A bucket covers a quarter of a power of
- * two, so a percentile is at most 19 % too high. Pure. */
+ * two, so a percentile is at most 25 % too high. Pure. */
 #ifndef MQ_NODE_LATENCY_H
 #define MQ_NODE_LATENCY_H
 

@@ -1,5 +1,5 @@
-/* Reading and checking the bootstrap file, and the rule that says when a node bootstraps. Every
- * field is bounded here, because later code copies names into fixed buffers. */
+/* Reads and checks layouts, and decides when a node bootstraps. Every field is bounded here,
+ * because later code copies names into fixed buffers. */
 #include "node/data/layout.h"
 
 #include <stdio.h>

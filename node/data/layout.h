@@ -41,7 +41,7 @@ struct layout {
 
 /* Errors: MALFORMED, NO_MEMORY, a failure of the disk, or INVALID when a check fails. */
 enum status layout_load(const char *file, struct layout *out_f, struct error *e);
-/* The same checks for a layout that came out of the directory. Errors: INVALID. */
+/* Makes the checks of layout_load() on a decoded layout. Errors: INVALID. */
 enum status layout_check(const Mq__Layout *m, struct error *e);
 /* Also checks that m may come after `before`. Errors: INVALID. */
 enum status layout_check_next(const Mq__Layout *before, const Mq__Layout *m, struct error *e);

@@ -5,8 +5,7 @@
  * of another environment never wait for them.
  *
  * open() answers BUSY if somebody still reads the same environment from an earlier open(), because
- * one process must not open an environment twice. raft/ opens an environment again only after a
- * restart of the process. */
+ * one process must not open an environment twice. raft/ then tries again a moment later. */
 #include "node/data/replica.h"
 
 #include <stdatomic.h>

@@ -40,9 +40,9 @@ struct state_machine *replica_machine(struct replica *r);
 /* READ lane (any thread). Runs an encoded mq.Query and appends an encoded mq.QueryResult to out.
  * CLOSED: nothing is open. storage/query.h has the other refusals. */
 enum status replica_query(struct replica *r, struct bytes query, struct buffer *out);
-/* The same for the queries of others. TOO_BIG, at once: replica_scrub() has to answer this query.
- * CLOSED also if the state ends before min_index, because a repair may have put an older snapshot
- * in its place. reader: as in storage/query.h. */
+/* Runs the query of a client or of another node. TOO_BIG, at once: replica_scrub() has to answer
+ * this query. CLOSED also if the state ends before min_index, because a repair may have put an
+ * older snapshot in its place. reader: as in storage/query.h. */
 enum status replica_query_since(struct replica *r, struct bytes query, const char *reader,
                                 uint64_t min_index, struct buffer *out);
 /* SCRUB lane. Reads all pages of the newest checkpoint. Appends an encoded mq.QueryResult with the

@@ -56,7 +56,7 @@ const Mq__LayoutShard *shards_record(const struct shards *s, shard_id id);
  * is damaged. False: a scrub ended a moment ago and found the db whole. */
 bool shards_suspect(struct shards *s, shard_id id);
 const Mq__Layout *shards_layout(const struct shards *s);
-/* The node to which a command of this shard may go. 0: it is not known, or a witness leads a mail
+/* The node to which a command of this shard may go. 0: it is not known, or a witness leads the
  * shard for a moment. The witness hands over, and must not see what is in commands. */
 node_id shards_leader(const struct shards *s, shard_id id);
 

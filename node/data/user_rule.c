@@ -45,7 +45,7 @@ static shard_id shard_named(const Mq__Layout *f, const char *name)
     return SHARD_DIRECTORY;
 }
 
-/* The last '=', because a name may have one. */
+/* Splits at the last '=', because a user's name may have one. */
 static const char *split(const char *rule, char pattern[SETTING_ITEM_MAX])
 {
     const char *at = strrchr(rule, '=');

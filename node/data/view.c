@@ -1,4 +1,3 @@
-/* The last view of every other node, decoded, with the time at which it came. */
 #include "node/data/view.h"
 
 #include <string.h>
@@ -24,7 +23,8 @@ void views_deinit(struct views *v)
     }
 }
 
-/* A thief must not write the advice that an operator reads. A version has only digits and dots. */
+/* Clears the texts of a witness, because a hacked one could put advice on an operator's screen. A
+ * version stays if it has only digits and dots. */
 static void keep_numbers(Mq__NodeView *view)
 {
     char *version = view->version, none[] = "";

@@ -28,7 +28,7 @@ static void went_back(const struct observed_node *n, struct findings *f)
     finding_next(at, &s);
     sentence_add(&s, "clusterctl member replace %s --confirm %s --reason 'went back'", n->name,
                  n->name);
-    if (voted && n->role != ROLE_WITNESS) { /* a thief must not lead anybody there */
+    if (voted && n->role != ROLE_WITNESS) { /* a hacked witness must not cause this advice */
         sentence_add(&s, ". If a shard takes no writes: clusterctl recover");
     }
 }

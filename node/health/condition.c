@@ -405,7 +405,7 @@ static void full_table(const struct observed_shard *s, struct findings *f)
     sentence_add(&text, "%s", tables[s->full.table].next);
 }
 
-/* Every node runs a release that understands more than the cluster uses. */
+/* Adds a finding when all nodes understand a higher feature level than the cluster uses. */
 static void level(const struct observation *o, struct findings *f)
 {
     uint32_t all = UINT32_MAX;

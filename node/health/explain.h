@@ -5,12 +5,12 @@
 
 #include "raft/rules/candidate.h"
 
-/* "leader sh2 (shanghai) since 09:15:31Z term 41: bj1 was not heard for 0.51s; candidates: sh2 ok;
- * sh1 NO caught_up: ...". */
+/* Adds "led by sh2 (shanghai) since 09:15:31Z (term 41). Reason: bj1 was not heard for 0.51s. Who
+ * else could lead: sh1 yes; ...". */
 void explain_leader(const struct observation *o, const struct observed_shard *s,
                     struct sentence *out_s);
-/* "not in beijing because: bj1 NO alive: ...". Adds nothing when the leader is there, or when there
- * is no leader. */
+/* Adds "The shard prefers beijing. Who could lead there: bj1 NO, ...". Adds nothing when the leader
+ * is there, or when there is no leader. */
 void explain_away(const struct observation *o, const struct observed_shard *s,
                   struct sentence *out_s);
 

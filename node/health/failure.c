@@ -10,7 +10,7 @@ static bool gone(const struct observation *o, unsigned i)
     return i != o->self && !observation_alive(o, i);
 }
 
-/* Gone, although no operator expects that (changes.c). */
+/* True when the node is gone although no operator expects that (changes.c). */
 static bool missed(const struct observation *o, unsigned i)
 {
     return gone(o, i) && !o->nodes[i].joining && !o->nodes[i].revoked &&
@@ -161,7 +161,7 @@ static void starting(const struct observation *o, struct findings *f)
     sentence_add(&s, "ask again in a few seconds");
 }
 
-/* ---- a majority, and the directory's leader out of earshot ---- */
+/* ---- a majority is heard, but not the leader of the directory ---- */
 
 /* The directory, if its leader is known but not heard here; otherwise NULL. */
 static const struct observed_shard *directory_led_elsewhere(const struct observation *o)
@@ -429,7 +429,7 @@ static void judge_site(const struct observation *o, unsigned first, struct findi
     }
 }
 
-/* ---- links between those that live ---- */
+/* ---- links between running nodes ---- */
 
 enum link_state { LINK_WHOLE, LINK_BOTH_CUT, LINK_FIRST_DEAF, LINK_SECOND_DEAF };
 

@@ -17,7 +17,7 @@
 
 #include "node/health/finding.h"
 
-#define ONE_WAY_MS_MIN 1500u /* heard for so long after it heard nobody */
+#define ONE_WAY_MS_MIN 1500u /* others heard a node for so long after it last heard them */
 
 void failure_judge(const struct observation *o, struct findings *f);
 

@@ -21,12 +21,12 @@ enum finding_kind {
     FINDING_OLD_CLUSTER,    /* the cluster from before `recover` lives */
     FINDING_WENT_BACK,      /* a node has gone back to an older state */
     FINDING_NO_QUORUM,      /* the observer has no majority: nothing it says is confirmed */
-    FINDING_SITE_DOWN,      /* no node of it is heard by anybody who is heard */
-    FINDING_WITNESS_DOWN,   /* the same, of a site of witnesses */
+    FINDING_SITE_DOWN,      /* no reporting node hears any node of the site */
+    FINDING_WITNESS_DOWN,   /* SITE_DOWN of a site that has only witnesses */
     FINDING_DC_LINK_CUT,    /* two sites do not hear each other, and both live */
     FINDING_ASYMMETRIC,     /* one hears the other, and not the other way */
     FINDING_SOLE_SITE,      /* a site has entries that the others could not go on without */
-    FINDING_WRITES_REFUSED, /* only one site would have them, and the cluster is not to go on so */
+    FINDING_WRITES_REFUSED, /* only one site would have the writes */
     FINDING_DISK_EMPTY,     /* a node has lost its data directory */
     FINDING_REVOKED,        /* the certificate of a node */
     FINDING_NODE_FROZEN,    /* connections are taken, nothing answers */
@@ -46,7 +46,7 @@ enum finding_kind {
     FINDING_REPLICA_STATE, /* a replica that is not good */
     FINDING_NODE_STATE,
     FINDING_DISK_LOW,
-    FINDING_TABLE_FULL, /* somebody has all of its allowance of a shard's table */
+    FINDING_TABLE_FULL, /* a client has used up its allowance of a shard's table */
     FINDING_SLOW_DISK,
     FINDING_CROWDED, /* a node ends connections because it has no room for them */
     FINDING_LAG,
@@ -100,7 +100,7 @@ struct findings {
     struct finding items[FINDINGS_MAX];
     unsigned n, left_out;
     enum severity severity; /* the highest, of what is left out too */
-    struct finding scrap;   /* where those are written */
+    struct finding scrap;   /* takes the texts of a finding that is left out */
 };
 
 /* The names never change; docs/messages.md has a row for each. */

@@ -1,4 +1,4 @@
-/* Group by group of shards that stand alike, in the order of their numbers. */
+/* Shards whose voters are in the same condition form a group, and each group gets one finding. */
 #include "node/health/footing.h"
 
 #include <string.h>
@@ -8,7 +8,7 @@
 
 enum footing { FOOTING_FIRM, FOOTING_SOME, FOOTING_NONE, FOOTING_LEADERLESS, FOOTING_LOST };
 
-/* How a voter stands; bits, so that a list may be of several. */
+/* The condition of a voter. The values are bits, so that a caller can ask for several. */
 enum standing {
     STANDING_NO_VOTER = 0,
     STANDING_GOOD = 1,
@@ -67,7 +67,7 @@ static unsigned count(const struct observation *o, const struct observed_shard *
     return n;
 }
 
-/* Their names. */
+/* Lists the nodes whose voters are in one of the wanted conditions. */
 static void list(const struct observation *o, const struct observed_shard *s, unsigned wanted,
                  bool state_only, struct sentence *t)
 {
@@ -148,7 +148,7 @@ struct group {
 
 /* ---- in words ---- */
 
-/* There is none among those that live: nobody can promise that nothing is lost. */
+/* No running node has the state that the others need, so the advice promises nothing. */
 static void sources_next(const struct observation *o, const struct observed_shard *s,
                          unsigned needed, struct sentence *t)
 {

@@ -6,8 +6,8 @@
  *   enough, and no leader         NO_LEADER, red
  *   some node must not be lost    QUORUM_MARGIN, orange
  *
- * Shards with voters on the same nodes, in the same order, share one finding. Its numbers and names
- * are true for each of them. */
+ * Shards whose voters are on the same nodes, and in the same condition, share one finding. Its
+ * numbers and names are true for each of them. */
 #ifndef MQ_NODE_HEALTH_FOOTING_H
 #define MQ_NODE_HEALTH_FOOTING_H
 

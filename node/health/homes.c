@@ -98,7 +98,7 @@ static void judge_store(const struct observation *o, const Mq__StatusView *v,
     advise(x, feed, sure, at);
 }
 
-/* A feed counts as silent some seconds later than the nodes that have burned with it. */
+/* When a site is lost, its feed counts as silent some seconds later than its nodes. */
 static bool unheard_since_its_site(const Mq__FeedView *feed, const struct findings *f)
 {
     const struct finding *down = find_site_down(f, feed->status->site);

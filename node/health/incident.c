@@ -136,7 +136,7 @@ static void count_stranded(struct incident *i, const Mq__StatusView *v, const st
 
 /* ---- a step ---- */
 
-/* Counts and ages in the first line change all the time. The timeline wants only its turns. */
+/* Counts and ages in the first line change all the time, so this hash leaves them out. */
 static uint64_t state_of(const struct incident *i, const struct verdict *verdict)
 {
     const struct findings *f = &verdict->findings;

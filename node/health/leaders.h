@@ -15,7 +15,7 @@
 #define MOVED_SHOWN_MS 60000u
 
 void leaders_judge(const struct observation *o, struct findings *f);
-/* "bj1 was not heard for 0.51s", ... : why the shard is led where it is. */
+/* Adds why the shard is led where it is, such as "bj1 was not heard for 0.51s". */
 void leaders_why(const struct observation *o, const struct observed_shard *s,
                  struct sentence *out_s);
 

@@ -30,7 +30,7 @@ void survival_judge_shard(const struct observation *o, const struct observed_sha
                           struct survival *out_survival);
 /* Judges all shards together: the losses that each of them survives. */
 void survival_judge(const struct observation *o, struct survival *out_survival);
-/* Adds a sentence such as "survives 1 site or any 2 nodes". */
+/* Adds a sentence such as "survives the loss of any 1 site or any 2 nodes". */
 void survival_text(const struct observation *o, const struct survival *v, struct sentence *s);
 
 #endif

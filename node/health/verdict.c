@@ -123,7 +123,8 @@ static void summarize(struct verdict *v, const Mq__StatusView *view, const struc
 }
 
 /* A worse finding must not hide that users wait for the operator, or that they have moved. Most
- * blue findings end by themselves. These do not, and only a well cluster has time for them. */
+ * blue findings end by themselves. Those below do not, so the status shows them while the cluster
+ * is well. */
 static unsigned reminder_of(const struct findings *f)
 {
     bool well = f->severity == SEVERITY_BLUE;

@@ -12,8 +12,8 @@ struct verdict {
     struct survival survival;
     enum severity cluster_severity;        /* of the findings, without those about feeds */
     char headline[FINDING_TEXT_SIZE + 64]; /* "SITE_DOWN for 6m12s: ..." of the worst finding */
-    char survives[FINDING_TEXT_SIZE]; /* "survives 1 site or any 2 nodes"; "" without a quorum */
-    const char *next, *avoid;         /* into findings; "" = nothing */
+    char survives[FINDING_TEXT_SIZE];      /* from survival_text(); "" without a quorum */
+    const char *next, *avoid;              /* into findings; "" = nothing */
     struct finding mail;
     bool mail_told;    /* the summary reports `mail` as a finding */
     unsigned reminder; /* findings.items[reminder - 1] is a further one for the operator */

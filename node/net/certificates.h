@@ -1,8 +1,8 @@
 /* The node's certificates, and the list of those that are revoked.
  *
- * SIGHUP reads the certificates again. Connections stay with the certificates that they began
- * with. After CERTIFICATES_OLD_MAX reloads they are closed, and the other side connects again.
- * What cannot be read leaves the one before in use, and is a finding of status until a reload
+ * SIGHUP reads the certificates again. Connections stay with the certificates that they began with.
+ * After CERTIFICATES_OLD_MAX reloads they are closed, and the other side connects again. If a
+ * reload fails, the old certificates stay in use, and `status` shows a finding until a reload
  * succeeds. */
 #ifndef MQ_NODE_CERTIFICATES_H
 #define MQ_NODE_CERTIFICATES_H

@@ -17,7 +17,7 @@ struct descriptors_allowance {
 struct descriptors_allowance descriptors_allowance(uint64_t limit, uint32_t nodes, uint32_t shards,
                                                    uint64_t clients_wanted);
 
-/* Of so many connections of clients, the last ones that only administrators may have. */
+/* How many of these client connections are reserved for administrators. */
 uint64_t descriptors_reserved(uint64_t clients);
 
 #endif

@@ -1,5 +1,5 @@
-/* PeerHello out and in. In: version, cluster, bootstrap, then that number, name and certificate are
- * one node of the layout. */
+/* A received hello must have our version, cluster and bootstrap. Its number, name and certificate
+ * must all belong to one node of the layout. */
 #include "node/net/greeting.h"
 
 #include <stdio.h>
@@ -60,7 +60,7 @@ bool greeting_may_bring_layout(const struct self *self, const struct tls_identit
            (!witness || layout_signs(self));
 }
 
-/* No text of the hello goes into the log, because it may be that of a thief. */
+/* No text of the hello goes into the log, because an attacker may have written it. */
 static enum status check(const struct self *self, struct connection *c, const Mq__PeerHello *h,
                          node_id expected, struct error *e)
 {

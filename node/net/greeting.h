@@ -1,6 +1,6 @@
-/* The first frame of each side of a peer connection: who, of which cluster, in which life (I2).
- * Checked against the certificate: a valid certificate of another node or cluster is refused here,
- * with a log line, and stops nothing. */
+/* The first frame of each side of a peer connection names the node, its cluster and its life (I2).
+ * It is checked against the certificate. A valid certificate of another node or cluster is refused
+ * with a log line, and this node goes on. */
 #ifndef MQ_NODE_GREETING_H
 #define MQ_NODE_GREETING_H
 
@@ -28,7 +28,7 @@ struct greeting {
 enum status greeting_send(const struct self *self, struct connection *c, node_id to,
                           enum channel channel);
 bool greeting_may_bring_layout(const struct self *self, const struct tls_identity *i);
-/* It takes a newer layout first. expected: 0 = any node of the layout. e says why it is refused.
+/* Takes a newer layout from the hello, then checks the hello. expected: 0 = any node of the layout.
  * Errors: MALFORMED, VERSION, WRONG_CLUSTER, WRONG_NODE or CLOSED. */
 enum status greeting_receive(const struct self *self, struct connection *c, const struct frame *f,
                              node_id expected, struct greeting *out_g, struct error *e);

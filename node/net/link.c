@@ -1,4 +1,3 @@
-/* Dialling, greeting, sending, and noticing that the other side is gone. */
 #include "node/net/link.h"
 
 #include <netinet/tcp.h>
@@ -20,13 +19,13 @@
 #define BACKOFF_MS_MIN 50u
 #define BACKOFF_MS_MAX 1000u
 #define BULK_PING_MS   200u
-#define PROBES_MAX     4u /* dials at once: the socket of a process that ends may accept */
+#define PROBES_MAX     4u /* immediate dials: a process that ends may still accept */
 #define PAUSE_MS \
     (4 * LOOP_TICK_MS) /* after a longer gap between two ticks, this node stood still */
 #define NOTSENT_LOWAT_BYTES (128 * 1024)
 #define BREAKS_SPAN_MS      300000u
-#define TWICE_MS            60000u              /* the same is said again after this */
-#define WALL_US_MAX         (UINT64_C(1) << 60) /* no clock says that */
+#define TWICE_MS            60000u              /* between two MQ-PEER-TWICE lines */
+#define WALL_US_MAX         (UINT64_C(1) << 60) /* a larger time is nonsense */
 
 static const char *const alpns[] = {ALPN_PEER, NULL};
 static const char *const channel_names[] = {"control", "bulk"};

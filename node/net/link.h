@@ -2,16 +2,15 @@
  * answers to forwards and pongs come back on them. The other node sends its own frames over its own
  * links (node/peer_session.c).
  *
- * idle -> (resolving) -> connecting -> greeting -> up -> closing -> idle ... with a growing pause
- * from 50 ms to 1 s; one that held for a second is dialled again at once. A link that gives no pong
- * for PONG_MS_MAX is closed and dialled again. If the name has several addresses, each is tried
- * before the next pause. A resolver that is silent for DIAL_MS_MAX does not keep us from the
- * addresses that it gave before. host_peer_up when both channels are up, host_peer_down when one
- * goes.
+ * A channel goes idle -> resolving -> connecting -> greeting -> up -> idle. The pause between two
+ * dials grows from 50 ms to 1 s. A connection that held for a second is dialled again at once, and
+ * one without a pong for PONG_MS_MAX is closed. Each address of the name is tried before the next
+ * pause. If the resolver is silent for DIAL_MS_MAX, its last addresses are used. The link calls
+ * host_peer_up() when both channels are up, and host_peer_down() when one ends.
  *
- * host_peer_lost when the other process has ended or is silent (raft/rules/loss.h). If it has
- * ended, gone() closes its own connections to us, too: a late frame would bring a dead leader
- * back. */
+ * It calls host_peer_lost() when the other process has ended or is silent (raft/rules/loss.h). If
+ * it has ended, gone() closes its own connections to us, too: a late frame would bring a dead
+ * leader back. */
 #ifndef MQ_NODE_LINK_H
 #define MQ_NODE_LINK_H
 
@@ -51,7 +50,7 @@ struct link_channel {
     uint64_t dialled_ms, retry_ms, backoff_ms, up_ms, pong_ms, ping_sent_ms;
     uint64_t waited_ms; /* since pong_ms, without the time in which this node stood still */
     uint64_t until_ms;  /* this address may take */
-    enum status why;    /* what says most about the addresses that were tried */
+    enum status why;    /* the most telling failure of the addresses that were tried */
     char text[CONNECTION_TEXT_MAX];
     bool reads_deltas;    /* the other node said so in its hello */
     struct deltas deltas; /* of this connection */
@@ -66,8 +65,8 @@ struct link_ops {
     void (*greeted)(void *arg, const struct greeting *g);
     /* FRAME_FORWARD_RESPONSE. Not OK: the channel is closed. */
     enum status (*answered)(void *arg, node_id from, const struct frame *f);
-    /* Its process has ended. Nothing more may be read of it, but for the life with this
-     * incarnation; 0: there is none yet. */
+    /* The process of that node has ended. Close its connections, except those of the life with this
+     * incarnation; 0: close all. */
     void (*gone)(void *arg, node_id to, uint64_t but_incarnation);
 };
 

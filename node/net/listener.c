@@ -22,7 +22,7 @@
 #define SNAPSHOTS_OPERATORS_MAX 12u /* the others are for nodes */
 #define PEERS_MAX               512u
 #define PEERS_EACH_MAX          32u /* a node has one link a channel; the others have not greeted */
-#define HANDSHAKE_MS_MIN        2000u /* given to each, so that far ones come to their end, too */
+#define HANDSHAKE_MS_MIN        2000u /* for each handshake, so that distant ones finish */
 #define CROWD_MIN               4u    /* more handshakes of one address wait for those of others */
 #define STEPS_CROWD_MAX         8u    /* of handshakes, in a turn of the loop */
 #define STEPS_MAX               32u
@@ -254,7 +254,7 @@ static struct session *session_new(struct listener *l, bool local)
     return s;
 }
 
-/* false: it is gone already. An IPv4 address is written as one, whatever socket it came on. */
+/* Returns false if there is no memory for a session. */
 static bool take_tcp(struct acceptor *a)
 {
     struct listener *l = a->arg;

@@ -54,8 +54,8 @@ struct under_way {
     uint64_t requests, bytes; /* bytes: of requests, and of answers that are not taken */
 };
 struct under_way listener_under_way(const struct listener *l, const struct session *s);
-/* Answers that clients have not taken, and requests that they have not ended: over bytes_max, the
- * identity that has the most of them loses connections. Returns the bytes that are left. */
+/* Limits the memory of unread answers and unfinished requests. Above bytes_max, the identity that
+ * has the most loses connections. Returns the bytes that are left. */
 uint64_t listener_limit_held(struct listener *l, uint64_t bytes_max);
 /* Stops accepting and closes every session. */
 void listener_stop(struct listener *l);

@@ -1,6 +1,6 @@
-/* Snapshots we fetch: a connection of their own to the node that has the state, one request, then
- * frames to the host in bounded memory (a frame the host cannot take now stays here, and nothing
- * more is read). host_options.snapshot_dial, snapshot_hang_up and snapshot_resume. */
+/* Fetches a snapshot over a connection of its own: one request, then frames for the host. If the
+ * host cannot take a frame now, the frame stays here and nothing more is read. These functions are
+ * host_options.snapshot_dial, snapshot_hang_up and snapshot_resume. */
 #ifndef MQ_NODE_NET_SNAPSHOT_LINK_H
 #define MQ_NODE_NET_SNAPSHOT_LINK_H
 

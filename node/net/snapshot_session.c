@@ -7,7 +7,7 @@
 #include "node/self.h"
 #include "proto/peer.pb-c.h"
 
-/* Also before it has asked. */
+/* The refusal may go out before the request has come. */
 static void refuse(struct session *s, enum status why)
 {
     Mq__SnapshotHead m = MQ__SNAPSHOT_HEAD__INIT;
@@ -50,7 +50,7 @@ enum status snapshot_session_frame(struct session *s, const struct frame *f)
     }
     connection_set_established(&s->connection, 0);
     enum status st = snapshot_source_new(s->self->host, from, f, &s->source);
-    if (st != OK) { /* it is told: the other side asks the next node, and does not wait for this */
+    if (st != OK) { /* the answer lets the other side ask the next node at once */
         log_warn("event=snapshot.refused to=%s status=%s", s->identity.name, status_name(st));
         refuse(s, st);
         connection_finish(&s->connection, OK, "finished");

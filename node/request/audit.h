@@ -42,7 +42,7 @@ void audit_describe(const ProtobufCMessage *m, struct sentence *s);
 bool audit_allowance_take(struct audit_allowance *s, uint64_t now_ms, unsigned lines_max,
                           unsigned *out_omitted);
 
-/* The same of a whole request; op: mq.Op. */
+/* Like audit_describe(), for an encoded request; op: mq.Op. */
 void audit_describe_request(uint32_t op, struct bytes payload, struct sentence *s);
 
 void audit_connected(struct audit *a, const struct tls_identity *who, const char *address);

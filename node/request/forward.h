@@ -10,8 +10,8 @@ enum status forward_send(struct request *r, node_id to);
 /* Sends the request to a node that can answer it (0: none is known). If that fails, the request
  * waits for a leader. A witness refuses it. */
 void forward_or_wait(struct request *r, node_id to);
-/* Refuses a request because this node is a witness: no other node believes it in whose name it
- * asks. The client goes on to the next node. */
+/* Refuses a request because this node is a witness: no other node lets a witness ask in the name of
+ * a client. The client goes on to the next node. */
 void forward_refuse(struct request *r);
 /* FRAME_FORWARD_RESPONSE. MALFORMED: close the connection. */
 enum status forward_answered(struct service *s, node_id from, const struct frame *f);

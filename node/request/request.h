@@ -42,7 +42,7 @@ struct shards;
 #define REQUEST_DEADLINE_MS_MAX 120000u
 #define RETRY_MS                20u
 
-/* What all requests of this node share. service.h fills and empties it. */
+/* What all requests of this node share. service.c initialises and frees it. */
 struct service {
     /* borrowed; node.c sets them before service_init() */
     struct self *self;
@@ -53,7 +53,7 @@ struct service {
     struct cluster_config *cluster_config;
     const struct bootstrap *bootstrap;      /* says why a node has no shards yet */
     void (*admin_start)(struct request *r); /* OP_ADMIN */
-    struct admin *admin;                    /* its noun */
+    struct admin *admin;                    /* for admin_start */
     /* its own */
     struct audit audit;
     struct list waiting, forwarded, free;

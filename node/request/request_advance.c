@@ -1,4 +1,4 @@
-/* Which step comes next, and writing. */
+/* Chooses the next step of a request, and submits commands. */
 #include "node/request/request_advance.h"
 
 #include <string.h>

@@ -25,8 +25,8 @@ void request_confirm_level(struct request *r);
  * one, and the request goes on. */
 bool request_is_newcomer(const struct request *r);
 void request_newcomer(struct request *r);
-/* Why a request waits that got no position to read at. A shard without state says NOT_FOUND, which
- * a client would take for an answer. That becomes BUSY, and NOT_LEADER becomes NO_LEADER. */
+/* Turns a failure of shard_read() into a reason to wait. A shard without state says NOT_FOUND,
+ * which a client would take for an answer: that becomes BUSY. NOT_LEADER becomes NO_LEADER. */
 enum status request_wait_status(enum status of_read);
 
 #endif

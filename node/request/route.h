@@ -1,5 +1,5 @@
-/* A cache of user -> shard. It holds only assignments that exist. A user's first assignment never
- * changes, and a shard that does not own the user says so (MOVED). */
+/* A cache of user -> shard. An entry becomes wrong when its user moves, is renamed or is removed.
+ * The old shard then answers MOVED, and the entry is dropped. */
 #ifndef MQ_NODE_ROUTE_H
 #define MQ_NODE_ROUTE_H
 

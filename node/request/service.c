@@ -99,7 +99,7 @@ static enum status check_layout(const struct service *s, const Mq__Layout *next,
     return layout_check_next(now, next, e);
 }
 
-/* The first node does that, before it forwards the command. */
+/* The node that a client has asked signs the layout, before it forwards the command. */
 static enum status sign_layout(struct request *r, struct error *e)
 {
     Mq__Command *c = unpack(&mq__command__descriptor, NULL, r->payload, FIELDS_LONG_MAX);
