@@ -66,7 +66,6 @@ struct shard_read {
     uint64_t index, term;
     /* the shard's */
     struct list link;
-    uint64_t round;
     uint64_t id;
 };
 
@@ -121,7 +120,7 @@ struct shard_view {
     struct epoch epoch;
     uint64_t replica, leader_replica;
     node_id leader_node; /* 0 = not known */
-    uint64_t term, vote;
+    uint64_t term;
     uint64_t first_index, last_index, commit_index, applied_index,
         committed_index; /* committed: visible to readers */
     uint64_t checkpoint_index;

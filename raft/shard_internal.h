@@ -165,7 +165,6 @@ struct shard_checkpointer {
     bool running; /* begin .. release */
     bool feed;    /* descriptor waits to be told to the engine */
     bool asked;
-    bool began;
     uint64_t index; /* of the newest durable one */
     uint64_t started_ms;
     uint64_t retry_ms; /* the disk was full: not before */

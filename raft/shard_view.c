@@ -116,7 +116,6 @@ void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *o
     v->epoch = s->o.epoch;
     v->replica = s->o.replica;
     v->term = s->log_state.term;
-    v->vote = s->log_state.vote;
     if (s->log_state.replica != 0) {
         v->first_index = log_first_index(s->host->log, s->o.shard);
         v->last_index = log_last_index(s->host->log, s->o.shard);

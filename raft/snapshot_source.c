@@ -23,8 +23,6 @@
 #define PARKED_MAX           8
 #define ABANDONED_MAX        8
 
-enum pin_state { PIN_USED, PIN_PARKED, PIN_CLOSING };
-
 /* A pinned checkpoint. One source uses it, or it waits for a receiver to come back, or it is being
  * closed on the snapshot thread. */
 struct snapshot_pin {
@@ -33,7 +31,6 @@ struct snapshot_pin {
     struct shard *shard;
     struct sm_snapshot *snapshot;
     struct sm_descriptor descriptor;
-    enum pin_state state;
     uint64_t expires_ms;
 };
 
@@ -84,7 +81,6 @@ static void on_pin_closed(struct job *j)
 static void close_pin(struct host *h, struct snapshot_pin *p)
 {
     list_remove(&p->link);
-    p->state = PIN_CLOSING;
     p->job.work = work_close_pin;
     p->job.done = on_pin_closed;
     host_job(h, LANE_SNAPSHOT, &p->job);
@@ -100,7 +96,6 @@ static void park_pin(struct host *h, struct snapshot_pin *p, uint64_t ms)
     if (parked >= PARKED_MAX) {
         close_pin(h, container_of(h->snapshot_sources.next, struct snapshot_pin, link));
     }
-    p->state = PIN_PARKED;
     p->expires_ms = host_now(h) + ms;
     list_push_back(&h->snapshot_sources, &p->link);
 }
@@ -135,7 +130,6 @@ static struct snapshot_pin *find_parked(struct host *h, struct shard *s,
                     memcmp(m->environment.data, p->descriptor.environment.bytes, 16) == 0;
         if (same) {
             list_remove(&p->link);
-            p->state = PIN_USED;
             return p;
         }
     }

@@ -333,8 +333,6 @@ static void see_feeds(struct build *b)
         const struct feed_word *w = &b->admin->feeds->words[i];
         struct observed_feed *f = &b->o->feeds[i];
         (void)snprintf(f->host, sizeof(f->host), "%s", w->status->host);
-        (void)snprintf(f->site, sizeof(f->site), "%s", w->status->site);
-        (void)snprintf(f->store, sizeof(f->store), "%s", w->status->store);
         f->certificate_left_ms = left_ms(w->certificate_expires_ms, b->o->wall_ms);
     }
 }

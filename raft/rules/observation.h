@@ -27,7 +27,7 @@
 
 /* A feed that has reported within the last day. */
 struct observed_feed {
-    char host[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1], store[NAME_MAX_BYTES + 1];
+    char host[NAME_MAX_BYTES + 1];
     uint64_t certificate_left_ms; /* AGE_UNKNOWN: not known */
 };
 
