@@ -335,7 +335,6 @@ static void carry_role(struct shard *s, const struct engine_update *u)
     s->leader = u->role == ENGINE_LEADER ? s->o.replica : u->leader;
     shard_moves_follow(s, s->leader, u->term, host_now(s->host));
     if (u->role == ENGINE_LEADER && !was_leader) {
-        s->elections_total++;
         s->answered_index = log_last_index(s->host->log, s->o.shard);
         s->led_since_ms = host_now(s->host);
         log_info("event=shard.leading shard=%u name=%s term=%llu", s->o.shard, s->o.name,

@@ -145,7 +145,7 @@ struct shard_view {
     uint64_t handed_age_ms;
     struct shard_peer_view peers[MEMBERS_MAX];
     uint32_t peers_n;
-    uint64_t writes_total, reads_total, elections_total, installs_total, checkpoints_total;
+    uint64_t writes_total, reads_total, installs_total, checkpoints_total;
     uint64_t early_total;  /* rounds of pre-votes before the timer: a leader's process was gone */
     bool checkpointing;    /* one is being taken */
     node_id snapshot_from; /* a snapshot is being fetched from there; 0 = none */

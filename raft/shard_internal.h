@@ -286,8 +286,8 @@ struct shard {
     uint32_t lag_samples_n;
     uint64_t lag_sample_every_ms;
     struct shard_moves moves;
-    uint64_t writes_total, reads_total, elections_total, installs_total, checkpoints_total,
-        dropped_total, early_total;
+    uint64_t writes_total, reads_total, installs_total, checkpoints_total, dropped_total,
+        early_total;
 };
 
 /* Tests switch a rule off to show what it prevents (tests/unit/raft/test_host.c). Product code

@@ -136,7 +136,6 @@ void shard_get_view(const struct shard *s, uint64_t now_ms, struct shard_view *o
     memcpy(v->digest, s->applier.digest, sizeof(v->digest));
     v->writes_total = s->writes_total;
     v->reads_total = s->reads_total;
-    v->elections_total = s->elections_total;
     v->early_total = s->early_total;
     v->installs_total = s->installs_total;
     v->checkpoints_total = s->checkpoints_total;
