@@ -153,8 +153,7 @@ enum status greeting_receive(const struct self *self, struct connection *c, cons
                                    .acquainted = h->acquainted,
                                    .reads_deltas = h->reads_deltas,
                                    .incarnation = h->incarnation,
-                                   .nonce = h->nonce,
-                                   .previous_nonce = h->previous_nonce};
+                                   .nonce = h->nonce};
     }
     mq__peer_hello__free_unpacked(h, NULL);
     return s;

@@ -21,7 +21,7 @@ struct greeting {
     node_id node;
     enum channel channel;
     bool blank, acquainted, reads_deltas;
-    uint64_t incarnation, nonce, previous_nonce;
+    uint64_t incarnation, nonce;
 };
 
 /* Errors: NO_MEMORY, CLOSED or FULL. */

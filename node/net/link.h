@@ -36,8 +36,7 @@ enum link_state {
     LINK_RESOLVING, /* no connection yet, as in LINK_IDLE */
     LINK_CONNECTING,
     LINK_GREETING,
-    LINK_UP,
-    LINK_CLOSING
+    LINK_UP
 };
 
 struct link_channel {
