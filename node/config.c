@@ -2,7 +2,6 @@
 #include "node/config.h"
 
 #include <ini.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/address.h"

@@ -3,7 +3,6 @@
  * Taking down is the reverse, after host_stop has handed leaderships over. */
 #include "node/node.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
 

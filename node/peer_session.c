@@ -2,13 +2,10 @@
  * hints, statuses and leases of feeds, and pings. */
 #include "node/node.h"
 
-#include <stdio.h>
-
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "node/net/greeting.h"
 #include "node/request/feed_relay.h"
-#include "node/request/forward.h"
 #include "node/request/hint.h"
 #include "node/request/request.h"
 #include "proto/peer.pb-c.h"

@@ -7,9 +7,7 @@
 #include "raft/host.h"
 
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/log_line.h"
 #include "base/must.h"
 #include "proto/peer.pb-c.h"
 #include "raft/message.h"

@@ -13,7 +13,6 @@
  *
  * Files of another cluster, node or format are refused by name. Damage is no failure. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/log_line.h"
 #include "base/must.h"

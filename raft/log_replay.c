@@ -20,10 +20,7 @@
  *
  * W4: a head is the state at its own place, never a list of changes. All bytes here have passed
  * their sums, so only missing memory is a failure. */
-#include <stdlib.h>
-#include <string.h>
 
-#include "base/must.h"
 #include "raft/log_internal.h"
 
 static struct log_shard *find_or_create(struct log *l, uint32_t shard)

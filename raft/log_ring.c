@@ -3,7 +3,6 @@
 #include "raft/log_ring.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/must.h"
 

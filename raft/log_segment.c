@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/must.h"
 #include "raft/log_internal.h"
 
 #define ZERO_CHUNK (1024u * 1024u)

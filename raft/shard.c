@@ -6,7 +6,6 @@
 #include "raft/shard.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -8,7 +8,6 @@
  * transaction in done(). A round without answers is sent again. The caller's deadline ends the
  * wait. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/peer.pb-c.h"
 #include "raft/shard_internal.h"

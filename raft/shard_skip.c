@@ -1,5 +1,4 @@
 /* How a shard gets past an entry that no replica can apply (raft/skip.h). */
-#include "base/log_line.h"
 #include "raft/shard_internal.h"
 
 uint64_t shard_barred_term(const struct shard *s)

@@ -11,7 +11,6 @@
  * requests in entries are *unknown*: they may still be applied. Requests in the open batch are
  * *refused*: they never left this node. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/must.h"
 #include "raft/shard_internal.h"

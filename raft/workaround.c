@@ -1,8 +1,6 @@
 /* Each function says which fault it prevents, and why that is enough. */
 #include "raft/workaround.h"
 
-#include "base/must.h"
-
 static uint32_t disabled; /* written by tests before anything runs */
 
 void engine_disable_workarounds(uint32_t mask)

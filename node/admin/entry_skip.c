@@ -6,10 +6,8 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
-#include "base/log_line.h"
 #include "base/sentence.h"
 #include "node/admin/plan.h"
 #include "node/config.h"

@@ -1,7 +1,5 @@
 #include "node/admin/operation_watch.h"
 
-#include <stdio.h>
-
 #include "base/text.h"
 #include "node/admin/task.h"
 #include "node/config.h"

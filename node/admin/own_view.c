@@ -2,7 +2,6 @@
  * its free space, because statvfs() may hang. */
 #include "node/admin/own_view.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -10,7 +9,6 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/version.h"
-#include "node/config.h"
 #include "node/data/data_directory.h"
 #include "node/data/bootstrap.h"
 #include "node/data/layout.h"

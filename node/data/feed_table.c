@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "base/must.h"
 #include "proto/unknown.h"
 #include "proto/words.h"
 

@@ -8,7 +8,6 @@
 
 #include "base/address.h"
 #include "base/disk.h"
-#include "node/config.h"
 #include "proto/revoked.h"
 #include "proto/unpack.h"
 

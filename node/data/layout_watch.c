@@ -1,7 +1,6 @@
 #include "node/data/layout_watch.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/log_line.h"
 #include "node/config.h"

@@ -6,7 +6,6 @@
  * case. */
 #include "node/data/shards.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/log_line.h"

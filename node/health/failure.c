@@ -1,8 +1,6 @@
 /* Names failures: first of nodes, then of sites, then of links between living nodes. */
 #include "node/health/failure.h"
 
-#include <string.h>
-
 #include "raft/rules/candidate.h"
 
 static bool gone(const struct observation *o, unsigned i)

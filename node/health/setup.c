@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "proto/words.h"
 
 struct hosts {
     const Mq__FeedStatus *largest; /* of those that copy: it is home to most users */

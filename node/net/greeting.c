@@ -2,8 +2,6 @@
  * must all belong to one node of the layout. */
 #include "node/net/greeting.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"

@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/address.h"
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "node/config.h"

@@ -4,7 +4,6 @@
 
 #include <stdbool.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "proto/api.pb-c.h"
 #include "proto/batch.h"

@@ -5,9 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/log_line.h"
 #include "base/must.h"
-#include "node/data/cluster_config.h"
 #include "node/data/data_directory.h"
 #include "node/data/bootstrap.h"
 #include "node/data/shards.h"

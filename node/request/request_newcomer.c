@@ -8,8 +8,6 @@
  * the other one, and both requests go on to the same shard. */
 #include "node/request/request_advance.h"
 
-#include <string.h>
-
 #include "node/data/cluster_config.h"
 #include "node/data/shards.h"
 #include "node/data/user_rule.h"

@@ -3,9 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/log_line.h"
 #include "base/allowance.h"
 #include "node/config.h"
 #include "node/data/cluster_config.h"
