@@ -8,7 +8,7 @@
 #include "mailhost/base/feed_config.h"
 
 #define DELIVERY_SETTINGS 10u
-#define DELIVERY_TEXT_MAX 200u /* of a value; the rest does not matter */
+#define DELIVERY_TEXT_MAX 200u /* bytes of a value; a longer one is cut */
 
 extern const char *const delivery_settings[DELIVERY_SETTINGS]; /* what to ask postconf -x for */
 

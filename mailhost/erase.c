@@ -1,4 +1,3 @@
-/* The steps of the header. */
 #include "mailhost/erase.h"
 
 #include <fcntl.h>

@@ -1,4 +1,3 @@
-/* A few children, one after the other. */
 #include "mailhost/facts.h"
 
 #include <stdlib.h>

@@ -20,7 +20,7 @@
 
 #define FACTS_REST_MS  5000u
 #define FACTS_DISKS_MS 60000u
-#define FACTS_LINE_MAX 1024u /* what is longer is cut: none of our settings is */
+#define FACTS_LINE_MAX 1024u /* a longer line is cut; none of our settings is so long */
 
 /* The feed sees no key of Dovecot, and so no change of one. So the probe message is repeated. */
 #define FACTS_PASSED_MS     600000u
@@ -39,7 +39,7 @@ enum facts_step {
 
 enum { DISK_OF_MAIL, DISK_OF_KEPT, FACTS_DISKS };
 
-struct facts_disk { /* by the last answer, also if a later question has failed */
+struct facts_disk { /* from the last answer, also if a later question has failed */
     char path[USER_NAME_MAX + 1];
     uint64_t free_bytes, total_bytes; /* total_bytes 0: not known */
 };
@@ -47,7 +47,7 @@ struct facts_disk { /* by the last answer, also if a later question has failed *
 struct facts_probe {
     enum store_probe result;
     char reason[STORE_REASON_SIZE];
-    uint64_t settings_hash; /* with which it was tried */
+    uint64_t settings_hash; /* of the settings with which it was tried */
     uint64_t again_ms;
     unsigned failures;
 };
@@ -55,14 +55,14 @@ struct facts_probe {
 struct facts {
     uv_loop_t *loop;
     struct feed_config *config; /* gets its `names` here */ /* borrowed */
-    struct store_facts known; /* by the last look; version 0: nothing is */
+    struct store_facts known; /* the result of the last look; version 0: nothing is known */
     enum facts_step step;
     struct child child;
     struct dovecot_settings settings; /* being read */
     uint64_t settings_hash, looked_ms, measured_ms;
     struct facts_probe probe;
     struct facts_disk disks[FACTS_DISKS];
-    const char *user; /* whose mail shows the volume; borrowed from the roster */
+    const char *user; /* this user's mail shows the disk; borrowed from the roster */
     char line[FACTS_LINE_MAX];
     size_t line_n;
     uint64_t cpu_us; /* of all looks; the owner clears it */

@@ -1,4 +1,4 @@
-/* Puts the parts together: who waits, who is visited, when to sweep, how to end. */
+/* Schedules visits and sweeps, and starts and stops all parts of the feed. */
 #include "mailhost/feed.h"
 
 #include <signal.h>
@@ -79,8 +79,8 @@ static void sweep_dirty(struct sweep *s, struct feed_user *u)
     }
 }
 
-/* A first visit may take long. So the backlog leaves a part of the slots free for changes, and has
- * the same part for certain. */
+/* A first visit may take long. So the backlog leaves a part of the slots free for changes. While
+ * changes wait, the backlog still gets a part of that size. */
 static bool backlog_is_next(const struct feed *f)
 {
     uint64_t slots = f->config.imap_children_max, part = slots / FEED_BACKLOG_PART;
@@ -143,7 +143,6 @@ static void dovecot_answers(struct feed *f, bool answers)
                   &(struct problem_facts){.names = {f->config.host}});
 }
 
-/* May a visit begin? */
 static bool dovecot_may_ask(const struct feed *f)
 {
     return f->dovecot_again_ms == 0 || (f->running == 0 && uv_now(f->loop) >= f->dovecot_again_ms);
@@ -170,7 +169,7 @@ static void visit_failed(struct feed *f, struct feed_user *u, const struct visit
                  v->why);
     }
     if (u->failures >= FEED_PROBLEM_FAILURES && (v->inbox_held || stuck_named(u))) {
-        problem_clear(&f->problems, PROBLEM_USER, u->name); /* the other one says more */
+        problem_clear(&f->problems, PROBLEM_USER, u->name); /* the other problem says more */
     } else if (u->failures >= FEED_PROBLEM_FAILURES) {
         struct problem_facts facts = visit_problem(v);
         problem_raise(&f->problems, PROBLEM_USER, u->name, clock_wall_ms(&clock_system), &facts);
@@ -182,8 +181,8 @@ static void visit_failed(struct feed *f, struct feed_user *u, const struct visit
     }
 }
 
-/* Nothing is wrong with this user. When the cluster answers again, all users that wait are reported
- * at once. */
+/* The cluster has not answered, which is not this user's fault. When it answers again, all users
+ * that wait are reported at once. */
 static void visit_unanswered(struct feed *f, struct feed_user *u, const struct visit *v)
 {
     f->counters.failed++;
@@ -200,7 +199,7 @@ static void visit_unanswered(struct feed *f, struct feed_user *u, const struct v
 static void visit_lease_held(struct feed *f, struct feed_user *u, const struct visit *v)
 {
     f->counters.lease_waits++;
-    u->pending_since_ms = 0; /* whoever holds the lease reports */
+    u->pending_since_ms = 0; /* the feed that holds the lease reports this user */
     if (!u->lease_said) {
         log_warn("event=feed.lease_waits user=%s why=\"%s\"", u->name, v->why);
         u->lease_said = true;
@@ -245,7 +244,7 @@ static void user_gone(struct feed *f, struct feed_user *u)
     u->inbox_replaced = false;
 }
 
-/* If a mailbox was left over, the user stays pending: not all that it held is reported. */
+/* If a mailbox was left over, some of its changes are not reported. So the user stays pending. */
 static void visit_ended_well(struct feed_user *u, const struct visit *v)
 {
     u->left_over_n = !v->left_over ? 0 : v->reported ? 1 : u->left_over_n + 1;
@@ -352,7 +351,7 @@ static void visit_done(struct visit *v)
     f->counters.cpu_us += v->cpu_us;
     budget_charge(&f->budget, now_ms(f), v->cpu_us, 1, visit_in_vain(v) ? 0 : 1);
     if (again && u->state == USER_IDLE) {
-        feed_enqueue(f, u, patience_ms(u->left_over_n)); /* not at once: it may move on */
+        feed_enqueue(f, u, patience_ms(u->left_over_n)); /* later: it may still change */
     }
     if (f->state != FEED_RUNS) {
         next_stop_step(f);
@@ -493,7 +492,7 @@ static void on_tick(void *arg, uint64_t monotonic_ms)
 
 static void on_sweep_time(uv_timer_t *t);
 
-/* The sweep did not name this user. */
+/* Handles a user whom the last sweep did not name. */
 static void not_named(void *arg, struct feed_user *u)
 {
     struct feed *f = arg;
@@ -539,7 +538,6 @@ static void after_sweep(struct feed *f, enum status status, uint64_t took_ms)
     }
 }
 
-/* The line in the log that sums up a sweep, with what the feed has done since it started. */
 static void log_sweep(const struct feed *f)
 {
     const struct feed_counters *c = &f->counters;
@@ -616,7 +614,7 @@ void feed_sweep_now(struct feed *f)
     }
     f->sweep.lists_all = feed_copy_alone(f);
     if (!uplink_ready(&f->uplink) && !f->sweep.lists_all) {
-        f->sweep_wanted = true; /* nothing could be compared or reported: at the next connection */
+        f->sweep_wanted = true; /* no node answers, so the sweep waits for the next connection */
         return;
     }
     f->sweep_wanted = false;
@@ -713,8 +711,8 @@ static void on_hint(struct hints *h, const struct hint *hint)
 
 /* ---- certificates ---- */
 
-/* Only a new certificate of the same host is taken: all of the feed knows host, site and store by
- * now. */
+/* The feed takes only a new certificate of the same host, because all its parts already use the old
+ * host, site and store. */
 static enum status read_certificate(struct feed *f, struct error *e)
 {
     const struct feed_config *c = &f->config;
@@ -736,7 +734,7 @@ static enum status read_certificate(struct feed *f, struct error *e)
         tls_context_free(fresh);
         return s;
     }
-    list_each(at, &f->connections->connections) /* from its handshake on, each keeps its own */
+    list_each(at, &f->connections->connections) /* each keeps its own from its handshake on */
     {
         struct connection *dials = container_of(at, struct connection, link);
         dials->context = dials->context == f->tls ? fresh : dials->context;
@@ -803,7 +801,7 @@ static void released(struct call *c)
     }
 }
 
-/* So that another feed of this store need not wait for the leases to run out. */
+/* Gives a lease back, so that another feed of this store need not wait for it to run out. */
 static void release_one(void *arg, struct feed_user *u)
 {
     struct feed *f = arg;

@@ -60,8 +60,8 @@ struct feed;
 
 enum feed_state {
     FEED_RUNS,
-    FEED_STOPPING,  /* no new visit; what is under way comes back */
-    FEED_RELEASING, /* the leases */
+    FEED_STOPPING,  /* no new visit begins; the running ones finish */
+    FEED_RELEASING, /* the feed gives its leases back */
     FEED_CLOSING
 };
 
@@ -106,7 +106,7 @@ struct feed {
     struct takeover takeover;
     struct handover handover;
     struct shadows *shadows; /* NULL: it makes none */
-    uint64_t leftover_ms;    /* then: when it looks for our milter in main.cf again */
+    uint64_t leftover_ms;    /* without shadows: the next look for our milter in main.cf */
     struct feed_counters counters;
     struct problems problems;
     struct feed_status status;
@@ -120,8 +120,8 @@ struct feed {
     uint32_t running, running_sick; /* all, and those of them in the sick lane */
     uint32_t running_backlog;
     uint64_t sick_rest_until_ms;
-    uint64_t dovecot_again_ms; /* Dovecot does not answer: one user tries then; 0 = it does */
-    uint64_t notify_at_ms;     /* when systemd hears of us next */
+    uint64_t dovecot_again_ms; /* while Dovecot is silent: when one user tries again; else 0 */
+    uint64_t notify_at_ms;     /* of the next message to systemd */
     uv_timer_t sweep_timer, stop_timer;
     struct call subscribe;
     bool once, swept, sweep_wanted;
@@ -153,7 +153,7 @@ bool feed_copy_resumed(struct feed *f);
 void feed_copy_swept(struct feed *f);
 void feed_copy_visits(struct feed *f, struct feed_user *u);
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v);
-/* true: this has dealt with the hint. */
+/* Returns true if the hint needs no further work. */
 bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint);
 void feed_copy_turn(struct feed *f);
 void feed_copy_tick(struct feed *f);

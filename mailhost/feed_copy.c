@@ -126,7 +126,7 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     if (v->reported && v->digest == 0) { /* folders may have changed */
         resume_withdraw(&f->resume, &f->config, &f->roster, u);
     }
-    /* Any other visit is repeated in its own time. */
+    /* A visit that has failed without a report is repeated later, so the copier ignores it. */
     for (unsigned to = 0; (v->end == VISIT_OK || v->reported) && copies_to(f, to); to++) {
         copier_looked(&f->copiers[to], &u->copy[to], u->clean_ms, v->shrunk);
     }
@@ -138,7 +138,8 @@ static void visit_quickly(struct feed *f, struct feed_user *u)
     feed_enqueue(f, u, FEED_QUICK_MS);
 }
 
-/* Anyone on this host may send hints. After false ones a user's hints pass the budget again. */
+/* Anyone on this host may send hints. After FEED_MISLED_MAX false ones, the hints of a user wait
+ * for the budget again (budget.h). */
 bool feed_copy_hinted(struct feed *f, struct feed_user *u, enum user_hint hint)
 {
     if (hint == HINT_MAIL || hint == HINT_MESSAGES) {
@@ -166,7 +167,8 @@ bool feed_copy_alone(const struct feed *f)
     return copies(f) && homes_alone(&f->homes);
 }
 
-/* A user differs from the record until it answers again. So only a new listing is a change. */
+/* While the record does not answer, a changed user keeps differing from it. So only a listing that
+ * differs from the last copied one counts as a change. */
 static void mark_unreported(void *arg, struct feed_user *u)
 {
     struct feed *f = arg;
@@ -344,7 +346,7 @@ static enum mail_end admit(struct gate *g, const char *from, const Mq__MailBegin
     if (g->disk_full && repair_decode(m->repair).kind == REPAIR_NONE) {
         return MAIL_END_DISK_FULL;
     }
-    /* Each step of a repair goes by the record, which should know the step before. */
+    /* Each step of a repair reads the record. So the step before should be reported first. */
     if (m->repair != NULL && m->repair->kind != REPAIR_NONE &&
         (u->state != USER_IDLE || u->readback.busy) &&
         uv_now(f->loop) < since_ms + GATE_ADMIT_MS_MAX / 2) {
@@ -402,7 +404,7 @@ static void on_home_changed(void *arg, struct home_user *home)
     struct feed *f = arg;
     struct feed_user *u = roster_find(&f->roster, home->name);
     routes_touch(&f->routes, home);
-    (void)gate_clear(&f->gate, home->name); /* these are runs of the old home */
+    (void)gate_clear(&f->gate, home->name); /* any such run is one of the old home */
     if (u == NULL || !copies(f)) {
         return;
     }
@@ -417,8 +419,8 @@ static void on_home_changed(void *arg, struct home_user *home)
     }
 }
 
-/* The record takes the user's losses here for deletions after the next report, so that one is made
- * at once. */
+/* The record counts losses in this store as deletions only after the next report. So the feed
+ * reports the user at once. */
 static void on_taken(struct takeover *t, const char *user)
 {
     struct feed *f = t->arg;
@@ -533,7 +535,7 @@ static void begin_again(void *arg, struct feed_user *u)
     }
 }
 
-/* A copier stays from its first store on. */
+/* Once a copier has started, it stays, even if its store goes away. */
 static bool start_copier(struct feed *f, unsigned to)
 {
     if (f->config.copies[to].store[0] == '\0' || f->copiers[to].lanes_n > 0) {

@@ -1,4 +1,3 @@
-/* Counts what there is to say, packs it, submits it. */
 #include "mailhost/feed_status.h"
 
 #include "base/clock.h"

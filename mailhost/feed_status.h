@@ -18,11 +18,11 @@
 #define FEED_STATUS_FAST_MS 900u /* instead, with shadows: orders come in the answer */
 
 struct feed_status {
-    const struct visit_world *world; /* borrowed, as the next two */
+    const struct visit_world *world; /* borrowed, like the roster and the facts */
     struct roster *roster;
     const struct facts *facts;
-    const struct queue_set *queues;  /* borrowed; the owner sets it, and the next ones */
-    const struct throttle *throttle; /* of the partner. NULL, as the next five: no copying */
+    const struct queue_set *queues;  /* borrowed; the owner sets it, up to `settings_version` */
+    const struct throttle *throttle; /* of the partner; NULL: this feed cannot copy mail */
     const struct probes *probes;
     const uint64_t *kept_total;
     const struct routes *routes;
@@ -42,7 +42,7 @@ struct feed_status {
 /* s is zeroed, with interval_ms set. */
 void feed_status_start(struct feed_status *s, const struct visit_world *world,
                        struct roster *roster, const struct facts *facts);
-/* Nothing more is sent by itself. The memory stays until the loop has ended. */
+/* Stops the periodic reports. The memory stays until the loop has ended. */
 void feed_status_close(struct feed_status *s);
 /* A look at all mailboxes has ended completely. */
 void feed_status_swept(struct feed_status *s, uint64_t took_ms);

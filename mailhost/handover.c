@@ -17,7 +17,7 @@ static struct copier *copier_of(const struct handover_user *u)
     return &u->handover->copiers[u->to];
 }
 
-/* COPIES: this store copies no mail to the next home. */
+/* Returns COPIES if this store copies no mail to the next home. */
 static unsigned copy_of(const struct handover *h, const struct home_user *home)
 {
     unsigned to = 0;
@@ -86,7 +86,7 @@ static void compare(struct handover_user *u)
     user_record_ask(&u->record);
 }
 
-/* The row of the record says what has come of a command. */
+/* The answer is not enough. The feed reads the user's home again to learn the result. */
 static void on_answer(struct call *c)
 {
     struct handover_user *u = c->arg;
@@ -262,7 +262,7 @@ static struct handover_user *slot_of(struct handover *h, const struct home_user 
     return NULL;
 }
 
-/* A user who waits long for the first steps still has mail, and holds up nobody. */
+/* A user who waits long in the first steps is still served, and so does not count. */
 static bool has_room(const struct handover *h)
 {
     unsigned n = 0;
@@ -272,7 +272,7 @@ static bool has_room(const struct handover *h)
     return n < HANDOVER_USERS_MIN + h->pace.more;
 }
 
-/* A user who is closed has no mail, and needs nothing but the record to get it back. */
+/* A closed user is not served anywhere. To open the user again, the feed needs only the record. */
 static bool may_begin(struct handover *h, const struct home_user *home, const struct feed_user *u)
 {
     if (home->home.closed) {
@@ -287,7 +287,7 @@ static bool may_begin(struct handover *h, const struct home_user *home, const st
            copy_of(h, home) < COPIES && can_keep_out(h, home) && has_room(h);
 }
 
-/* Each user whom this has looked at goes to the end of the list. */
+/* Each user that was looked at moves to the end of the list, so that all get a turn. */
 static void begin_users(struct handover *h)
 {
     struct handover_user *u;

@@ -24,10 +24,10 @@ struct handover;
 
 struct handover_user {
     struct handover *handover;
-    struct home_user *home; /* borrowed, as the next one. NULL: nobody has this slot */
-    struct feed_user *user; /* NULL: no sweep has named the user yet */
+    struct home_user *home; /* borrowed; NULL: this slot is free */
+    struct feed_user *user; /* borrowed; NULL: no sweep has named the user yet */
     uint64_t generation;    /* of the next home */
-    unsigned to;            /* which copy it is */
+    unsigned to;            /* COPY_PARTNER or COPY_THIRD */
     struct handover_facts facts;
     uint64_t step_ms, late_ms, ask_ms, paused_ms;
     uint64_t copied_ms; /* of the copier, when the step began */
@@ -52,13 +52,13 @@ struct handover {
     void *arg;
     struct handover_user users[HANDOVER_USERS];
     struct handover_pace pace;
-    const struct home_user *named; /* by PROBLEM_HANDOVER; NULL: there is no such problem */
+    const struct home_user *named; /* the user in PROBLEM_HANDOVER; NULL: no such problem */
     enum problem_cause cause;
 };
 
 /* To be called often, while the feed runs. */
 void handover_tick(struct handover *h);
-/* Any visit has ended. */
+/* To be called after each visit, of any user. */
 void handover_visited(struct handover *h, const struct feed_user *u, const struct visit *v);
 
 #endif

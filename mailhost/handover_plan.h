@@ -46,7 +46,7 @@ enum handover_step {
 struct handover_facts {
     enum handover_step step;
     bool done;    /* the step has reached its aim */
-    bool late;    /* or it has taken too long, or cannot reach it */
+    bool late;    /* the step has taken too long, or cannot reach its aim */
     bool changed; /* a session or a change was seen since COPIES began, or it has not begun */
     bool closed;  /* the file of the homes says so */
     bool over;
@@ -62,13 +62,13 @@ enum handover_match {
 /* On busy hosts the users who move at the same time wait for each other. So their number grows only
  * while the pauses stay short, or near the shortest one that this link and these hosts have had. */
 struct handover_pace { /* zeroed at first */
-    unsigned more;     /* users than HANDOVER_USERS_MIN */
+    unsigned more;     /* users at a time, beyond HANDOVER_USERS_MIN */
     uint64_t best_ms;
 };
 
 /* A user has moved with this pause. */
 void handover_pace_note(struct handover_pace *p, uint64_t pause_ms);
-/* Returns f->step while that goes on. */
+/* Returns f->step while that step is not finished. */
 enum handover_step handover_plan(const struct handover_facts *f);
 /* How the store `next` compares with the store `home`, in one page of the user's mailboxes. A
  * message that the home cannot read does not count. */

@@ -24,14 +24,14 @@
 #define PROBE_PAUSE_MS 10000u
 #define PROBE_AGAIN_MS 2000u  /* instead, after a failure */
 #define PROBE_SLOW_MS  60000u /* instead, for the partner, and after a refusal */
-#define PROBE_FAILURES 2u     /* in a row are a problem; one may be a reload */
+#define PROBE_FAILURES 2u     /* so many in a row are a problem; one may be a reload */
 /* Dovecot lets a user have 10 sessions from one address, and those of the last round may linger. */
 #define PROBE_BURST_SESSIONS 5u
 #define PROBE_BURST_ROUNDS   10u
 
 struct probe_outcome {
     enum { PROBE_UNTRIED, PROBE_PASSED, PROBE_REFUSED, PROBE_FAILED } end; /* of Dovecot's steps */
-    enum problem_cause step; /* that has failed; CAUSE_NONE: the greeting */
+    enum problem_cause step; /* the one that has failed; CAUSE_NONE: the greeting */
     char answer[PROBLEM_NAME_SIZE];
     char smtp_answer[PROBLEM_NAME_SIZE]; /* empty: no fault */
     bool smtp_tried;
@@ -49,7 +49,7 @@ struct probe { /* of one host */
     uv_work_t work;
     const struct route_host *host;      /* NULL: this one, which has no Dovecot */
     struct probe_outcome running, last; /* a thread has `running` while `runs` is true */
-    struct probe_burst bursting, burst; /* as these two */
+    struct probe_burst bursting, burst; /* the thread has `bursting` while `runs` is true */
     bool runs, has_passed;
     unsigned failures, smtp_failures;
     uint64_t next_ms;
@@ -62,7 +62,7 @@ struct probes {
     struct problems *problems;
 
     struct probe own, partner;
-    uint64_t burst; /* that was asked for last */
+    uint64_t burst; /* the number of the last burst that was asked for */
     atomic_bool canceled;
 };
 
@@ -74,7 +74,8 @@ bool probes_encode(const struct probes *p, Mq__HostProbe *out_m);
 /* The memory stays until the loop has run out. */
 void probes_stop(struct probes *p);
 
-/* Of this host's Dovecot. After a single failure neither of the last two is true. */
+/* These three are about this host's Dovecot. After a single failure, probes_pass() and
+ * probes_fail() are both false. */
 bool probes_have_passed(const struct probes *p); /* once, since the feed began */
 bool probes_pass(const struct probes *p);
 bool probes_fail(const struct probes *p);

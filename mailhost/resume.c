@@ -24,7 +24,8 @@ struct row {
     uint32_t state_size;
 };
 
-/* It also depends on who has got the mail, and on what was copied. */
+/* The checksum also covers the cluster, the stores and the namespaces. So a change of these makes
+ * the file invalid. */
 static uint64_t checksum(const struct feed_config *c, const struct buffer *file)
 {
     uint64_t seed = hash_bytes(HASH_START, &c->cluster, sizeof(c->cluster));

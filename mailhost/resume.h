@@ -19,17 +19,18 @@
 #define RESUME_WRITE_MS 10000u
 
 struct resume {        /* zeroed at first */
-    bool read;         /* nothing is written before that */
+    bool read;         /* the feed writes nothing before it has read the file */
     uint64_t written;  /* the checksum of the file */
     uint64_t write_ms; /* for the owner: when the next write is due */
-    bool failed;       /* the last write */
+    bool failed;       /* the last write has failed */
 };
 
-/* Once, when the roster has its users, and before any run: sets `resumes` and the states. */
+/* Sets feed_user.resumes and the states of dsync. Call it once, when the roster has its users, and
+ * before any run. */
 void resume_read(struct resume *r, const struct feed_config *c, struct roster *roster);
 /* Blocks. last: no run begins any more. */
 void resume_write(struct resume *r, const struct feed_config *c, struct roster *roster, bool last);
-/* Blocks. For a user who now waits for a run, and whose folders may have changed. */
+/* Takes a user out of the file, because the user's folders may have changed. It blocks. */
 void resume_withdraw(struct resume *r, const struct feed_config *c, struct roster *roster,
                      const struct feed_user *u);
 

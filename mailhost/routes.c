@@ -48,7 +48,7 @@ static const char *route_of(const struct home_user *u)
                                          : u->home.store;
 }
 
-/* A user whose home is not known keeps the sessions: after `recover` that is each user. */
+/* A user with an unknown home keeps all sessions, because after `recover` no home is known. */
 static bool is_kept_out(const struct routes *r, const struct home_user *u)
 {
     return u->home.generation != 0 && strcmp(route_of(u), r->config->store) != 0 &&
@@ -165,7 +165,7 @@ static void failed(struct routes *r, struct routes_errand *x)
     x->again_ms = uv_now(r->loop) + backoff_ms(ROUTES_AGAIN_MS, x->failures++, ROUTES_ROUND_MS);
 }
 
-/* Takes the lines. */
+/* Starts the question with the lines as its file, and closes that file. */
 static void ask(struct routes *r, struct routes_errand *x, enum doveadm_ask question,
                 struct lines l)
 {
@@ -272,9 +272,10 @@ static void on_written(struct child *c)
     homes_each(r->homes, drain_each, r);
 }
 
-/* A route that a crash could take out of the file of the homes is not exported: the host would go
- * back to an older one. If that file cannot be written, a right map matters more. The small file of
- * an earlier feed may override the large one, so it stays until Dovecot has read the first. */
+/* The map gets a route only when the file of the homes has synced it. Otherwise a crash could take
+ * the host back to an older route. If that file cannot be written, a right map matters more. The
+ * small file of an earlier feed may override the large one. So it stays until Dovecot has read our
+ * first large file. */
 static void write_map(struct routes *r)
 {
     const struct state_file *file = &r->homes->file;

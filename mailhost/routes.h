@@ -26,8 +26,8 @@
 #define ROUTES_DRAIN_MS  100u   /* between two looks at sessions that were ended */
 #define ROUTES_COUNT_MS  2000u  /* between two searches for users without a line */
 #define ROUTES_SEARCH_MS 250u   /* instead, while the record is asked for them */
-#define ROUTES_NEW_MS    30000u /* so long a new user may have no line */
-#define ROUTES_FAILURES  2u     /* in a row are a problem; one may be a reload of Dovecot */
+#define ROUTES_NEW_MS    30000u /* a new user may have no line for so long */
+#define ROUTES_FAILURES  2u     /* so many in a row are a problem; one may be a reload */
 #define ROUTES_LATE_MS   10000u /* after a change of its route, a hint may be about older mail */
 
 /* A question to the helper that is repeated. */
@@ -55,18 +55,18 @@ struct routes {
 
     /* Each change of a route or of the mode has a higher version. 0 stands for "none yet". */
     uint64_t version, large_version, small_version;
-    uint64_t line;                    /* of the file of the homes, which has all changes */
+    uint64_t line;                    /* the file of the homes has all changes up to this line */
     uint64_t large_ms;                /* from then on the large file is in force */
-    uint64_t small_ms;                /* the small file waits so long for it */
+    uint64_t small_ms;                /* the small file waits until then */
     uint64_t covered_version;         /* the small file needs no change up to this one */
-    uint64_t round_ms;                /* when it is written again */
+    uint64_t round_ms;                /* when the large file is written again */
     uint64_t first_version;           /* has what the record said when this feed began */
     uint64_t noted_ms, noted_version; /* of routes_written() */
     enum failover_mode mode;          /* the map is the same in `auto` and `manual` */
-    uint64_t mode_version, mode_ms;   /* mode_ms: from then on it is in force, once it is written */
+    uint64_t mode_version, mode_ms;   /* mode_ms: from then on the written mode is in force */
     struct list changed;              /* users in the small file */
-    struct list draining;             /* they may have sessions here, and should not */
-    struct list asked;                /* the same, and the drainer looks at them */
+    struct list draining;             /* users who may have sessions here, and should not */
+    struct list asked;                /* such users at whom the drainer looks now */
     struct routes_errand writer, drainer;
     struct routes_claim claims[HOMES_QUESTIONS_MAX];
     struct buffer busy; /* the answer of the drainer */
@@ -90,13 +90,14 @@ void routes_tick(struct routes *r);
 void routes_stop(struct routes *r);
 void routes_deinit(struct routes *r);
 
-/* The user's home has changed, or its `closed` or `paused`. */
+/* Call this when the user's home, `closed` or `paused` has changed. */
 void routes_touch(struct routes *r, struct home_user *u);
 /* Does Dovecot follow the user's last change? Also true on a host that does not route. */
 bool routes_in_force(const struct routes *r, const struct home_user *u);
 /* Looks for sessions of a user whom the map keeps out, and ends them. */
 void routes_drain(struct routes *r, struct home_user *u);
-/* Has a look found no session, since the last of these two calls? Also true in `observe`. */
+/* Has a look found no session, since the last routes_touch() or routes_drain()? Also true in the
+ * mode `observe`. */
 bool routes_drained(const struct routes *r, const struct home_user *u);
 /* Would the map keep a user out? */
 bool routes_can_deny(const struct routes *r);

@@ -99,8 +99,9 @@ static struct takeover_box *find_box(struct takeover_user *u, ProtobufCBinaryDat
     return NULL;
 }
 
-/* Mail that the old home cannot read was never going to come. If a third store has a copy of a
- * mailbox, its old mail does not wait. Dovecot's UIDVALIDITY is then the earliest possible time. */
+/* Messages that the old home cannot read do not count, because no run could copy them. If a third
+ * store has a copy of the mailbox, the record does not say since when its old mail waits.
+ * UIDVALIDITY is a time in Dovecot, and then serves as the earliest possible one. */
 static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
                       const Mq__StoreCursor *here)
 {
@@ -387,7 +388,7 @@ static void sort_users(struct takeover *t)
     free(all);
 }
 
-/* Each user whom this has looked at goes to the end of the list. */
+/* Each user that was looked at moves to the end of the list, so that all get a turn. */
 static void begin_users(struct takeover *t)
 {
     struct takeover_user *u;

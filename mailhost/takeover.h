@@ -24,7 +24,7 @@
 #define TAKEOVER_USERS            64u /* at the same time */
 #define TAKEOVER_LANES            8u
 #define TAKEOVER_LOOKS_MAX        256u /* at waiting users, in one tick */
-#define TAKEOVER_PROBLEM_FAILURES 3u   /* of one user in a row: one may be an election */
+#define TAKEOVER_PROBLEM_FAILURES 3u   /* so many of one user in a row; one may be an election */
 
 struct takeover_box {
     struct uuid guid;
@@ -50,7 +50,7 @@ struct takeover_user {
     struct takeover_facts facts;
     enum status status;   /* of the step */
     uint64_t complete_ms; /* of the old home, before the record was read */
-    bool lacks;           /* this store lacks some of its mail */
+    bool lacks;           /* this store lacks some mail of the old home */
     struct takeover_box *boxes;
     struct takeover_lane *lane; /* NULL: it has none */
     struct list wait;           /* takeover->waiting */
@@ -72,12 +72,12 @@ struct takeover {
     struct shadows *shadows; /* NULL: there are none */
     void (*taken)(struct takeover *t, const char *user);
     void *arg;
-    const struct home_user *named; /* by PROBLEM_TAKEOVER; NULL: there is no such problem */
+    const struct home_user *named; /* the user in PROBLEM_TAKEOVER; NULL: no such problem */
     enum problem_cause cause;
     bool stopping;
     struct takeover_user *users; /* NULL: nobody has ever moved here */
     struct takeover_lane *lanes;
-    struct list waiting; /* for a lane */
+    struct list waiting; /* users who wait for a lane */
     unsigned waiting_n;
     uint64_t sorted_n; /* users who were moving here at the last tick */
 };

@@ -39,9 +39,9 @@ enum takeover_step {
 };
 
 struct takeover_facts {
-    enum takeover_step step; /* that has just ended */
+    enum takeover_step step; /* the one that has just ended */
     bool failed;
-    bool behind;             /* further than failover.max_lag */
+    bool behind;             /* the copy was further behind than failover.max_lag */
     bool withdrawn;          /* the record has another order by now, or the feed stops */
     uint32_t listed, raised; /* mailboxes of this store */
     /* Mailboxes of the record: all, those that this store has reported, and those of them that it

@@ -23,7 +23,7 @@ struct trial_outcome {
 };
 
 struct trial {
-    /* Set by the owner. Of the configuration only parts are read that never change. */
+    /* Set by the owner. The trial reads only parts of the configuration that never change. */
     const struct feed_config *config; /* borrowed; [routing] hosts names its store */
     uint32_t version;                 /* of Dovecot */
     atomic_bool canceled;             /* another thread may set it; the trial then fails soon */
@@ -36,7 +36,7 @@ bool trial_dovecot(struct trial *t); /* step 2 */
 bool trial_all(struct trial *t);
 /* Does LMTP refuse this user for good? Postfix gives each recipient a domain, and so does this. */
 bool trial_refuses_user(struct trial *t, const char *user);
-/* It borrows from o. */
+/* The result borrows from o. */
 struct problem_facts trial_facts(const struct trial_outcome *o);
 
 #endif

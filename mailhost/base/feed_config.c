@@ -1,4 +1,3 @@
-/* Reads mailfeed's file and says, in one sentence with the line, what does not fit. */
 #include "mailhost/base/feed_config.h"
 
 #include <arpa/inet.h>
@@ -312,7 +311,7 @@ const struct route_host *feed_config_route(const struct feed_config *c, const ch
     return NULL;
 }
 
-/* A key of the map can't have the colons of IPv6. */
+/* Only IPv4 is allowed, because a key of the map cannot have the colons of IPv6. */
 static bool parse_route_host(const char *item, struct route_host *out)
 {
     size_t store = strspn(item, OF_NAMES);
@@ -432,7 +431,7 @@ static enum status check_copy(struct feed_config *c, struct error *e)
     return OK;
 }
 
-/* A Postfix that is installed but has no configuration is none. */
+/* A Postfix that is installed but has no configuration does not count. */
 static bool has_postfix(const struct feed_config *c)
 {
     return (c->config_directories.n > 0 || access("/etc/postfix/main.cf", F_OK) == 0) &&

@@ -44,7 +44,7 @@ struct feed_config {
         host[NAME_MAX_BYTES + 1]; /* as its certificate says */
     struct setting_list nodes;    /* NAME@host:port */
     char cluster_id[UUID_TEXT_SIZE];
-    char user[NAME_MAX_BYTES + 1];       /* that the feed becomes when it is started by root */
+    char user[NAME_MAX_BYTES + 1];       /* the feed becomes this user when root starts it */
     char state_directory[FEED_PATH_MAX]; /* empty: the feed keeps nothing */
     char ca[FEED_PATH_MAX], certificate[FEED_PATH_MAX], key[FEED_PATH_MAX];
     char doveadm[FEED_PATH_MAX], doveadm_config[FEED_PATH_MAX], users_file[FEED_PATH_MAX];
@@ -53,18 +53,18 @@ struct feed_config {
     char hints[128];                          /* loopback address:port or unix:/path; empty: none */
     int mass_deletions;                       /* enum feed_mass_deletions */
     int inbox_replaced;                       /* enum feed_inbox_replaced */
-    bool iterate, dovecot, postfix;           /* dovecot, postfix: follow it */
+    bool iterate, dovecot, postfix;           /* dovecot, postfix: the feed follows it */
     uint64_t sweep_interval_ms, pull_deadline_ms, locked_after_ms, report_deadline_ms, lease_ttl_ms;
     uint64_t sweep_cpu; /* percent of one processor */
     uint64_t imap_children_max, users_max;
-    int postfix_enabled;                    /* enum feed_enabled; `postfix` is what follows */
+    int postfix_enabled;                    /* enum feed_enabled; `postfix` has the result */
     struct setting_list config_directories; /* of Postfix instances; none: postmulti says */
     char postqueue[FEED_PATH_MAX], postconf[FEED_PATH_MAX], postmulti[FEED_PATH_MAX];
     char queue_log[FEED_PATH_MAX], journalctl[FEED_PATH_MAX];
     uint64_t queue_interval_ms, queue_deadline_ms, spool_bytes_max;
     int shadow;                        /* enum shadow_mode */
     char copy_to[SETTING_ITEM_MAX];    /* for copy_targets_parse(); empty: the cluster says it */
-    struct copy_target copies[COPIES]; /* now; only these stores may copy their mail here */
+    struct copy_target copies[COPIES]; /* the present ones; only they may copy their mail here */
     char copy_listen[128];             /* address:port */
     uint32_t copy_port;                /* its port */
     struct copy_limits copy_limits, busy_limits;
@@ -84,7 +84,7 @@ struct feed_config {
     char probe_smtp_address[SETTING_ITEM_MAX]; /* IPv4, on a host without Dovecot; empty: none */
     uint64_t probe_smtp_port;                  /* 0: no SMTP is probed */
     struct folder_names names;                 /* no setting: the feed learns them from Dovecot */
-    struct uuid cluster;                       /* to which the feed is bound; zero: none yet */
+    struct uuid cluster;                       /* the feed is bound to this one; zero: none yet */
     int helper; /* the socket to the process that runs doveadm, see helper.h */
     int state;  /* state_directory, open and locked */
 };
@@ -105,7 +105,7 @@ const struct route_host *feed_config_route(const struct feed_config *c, const ch
 bool feed_config_is_important(const struct feed_config *c, const char *user);
 /* The prefix of the public namespace that counts as mail of this user. false: there is none. */
 bool feed_config_public(const struct feed_config *c, const char *user, char out[SETTING_ITEM_MAX]);
-/* Does the mailbox lie there? name: as doveadm prints it. */
+/* Is the mailbox in the user's public namespace? name: as doveadm prints it. */
 bool feed_config_is_public(const struct feed_config *c, const char *user, const char *name);
 /* The prefixes of the user's namespaces that are copied besides that of the INBOX. */
 void feed_config_namespaces(const struct feed_config *c, const char *user,

@@ -1,4 +1,3 @@
-/* Two forms, told apart by their beginning. */
 #include "mailhost/base/local_address.h"
 
 #include <arpa/inet.h>

@@ -43,7 +43,7 @@ static void put_utf8(struct out *o, uint32_t c)
     }
 }
 
-/* UTF-16 units into base64, six bits at a time. */
+/* Encodes UTF-16 units as base64, six bits at a time. */
 struct shift {
     uint32_t bits;
     int bits_n;
@@ -109,7 +109,7 @@ enum status mailbox_name_to_imap(const char *utf8, char *out)
     return o.status;
 }
 
-/* The run between '&' and '-'; *at points behind the '&' and is moved behind the '-'. */
+/* Decodes the part between '&' and '-'. *at points behind the '&', and moves behind the '-'. */
 static enum status take_shifted(const char **at, const char *end, struct out *o)
 {
     uint32_t bits = 0, high = 0;

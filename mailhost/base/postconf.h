@@ -7,7 +7,7 @@
 
 #define POSTCONF_WORDS_MAX 32u
 
-/* For `canceled`: nobody cancels, and errors are not shown. */
+/* Pass this as `canceled` to hide the program's errors. It is never true. */
 extern const atomic_bool postconf_quietly;
 
 /* The directory of the first instance; NULL: the default one. */

@@ -1,4 +1,3 @@
-/* A short array, searched from the front. */
 #include "mailhost/base/problem.h"
 
 #include <stdio.h>

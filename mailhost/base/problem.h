@@ -1,11 +1,10 @@
-/* What a feed has to complain of now, for an administrator who reads `clusterctl status`: a bounded
- * list. Pure.
+/* The present problems of a feed, as `clusterctl status` shows them. The list is bounded. Pure.
  *
- * Happy path: whoever meets a problem raises it, each time it meets it again; whoever sees it gone
- * clears it, by (kind, object). A problem keeps the time when it was first raised; its parameters
- * are those of the last time. proto/words.c says what each means, and what to do.
- * Full: a new problem replaces a less important one, or is not taken. `more` is set until one is
- * cleared. Problems are raised again while they last, so one that was left out gets in then. */
+ * A part of the feed raises a problem each time it meets it, and clears it when it is gone. Kind
+ * and object name a problem. A problem keeps the time when it was first raised; its parameters are
+ * those of the last time. proto/words.c says what each means, and what to do. If the list is full,
+ * a new problem replaces a less important one, or is not taken. `more` is set until one is cleared.
+ * Problems are raised again while they last, so one that was left out gets in then. */
 #ifndef MQ_MAILHOST_BASE_PROBLEM_H
 #define MQ_MAILHOST_BASE_PROBLEM_H
 
@@ -15,7 +14,7 @@
 #include "proto/words.h"
 
 #define PROBLEMS_MAX        16u
-#define PROBLEM_OBJECT_SIZE 256u /* longer ones are cut; two that differ behind the cut are one */
+#define PROBLEM_OBJECT_SIZE 256u /* a longer one is cut, and only the rest is compared */
 #define PROBLEM_NAME_SIZE   200u
 
 /* The parameters, in the order of the sentence. A name is borrowed for the call. */
@@ -37,7 +36,7 @@ struct problem {
 struct problems {
     struct problem items[PROBLEMS_MAX]; /* in the order in which they were raised */
     uint32_t n;
-    bool more;        /* there are others, for which was no room */
+    bool more;        /* the list had no room for some other problems */
     uint64_t version; /* +1 when one comes or goes */
 };
 
@@ -54,13 +53,13 @@ bool problem_names_other(const struct problems *t, enum problem_kind kind, const
 const struct problem *problem_find(const struct problems *t, enum problem_kind kind,
                                    const char *object);
 
-/* As it is sent; borrows from x. */
+/* A problem as it is sent. It borrows from that problem. */
 struct problem_message {
     Mq__FeedProblem row;
     char *names[PROBLEM_NAMES_MAX];
 };
 void problem_encode(const struct problem *x, struct problem_message *out);
-/* What `clusterctl` will say of it, for the log. */
+/* Writes the words that `clusterctl` will show for the problem, for the log. */
 void problem_words(enum problem_kind kind, const struct problem_facts *facts, struct words *out);
 
 #endif

@@ -1,5 +1,5 @@
-/* A talk in lines with a mail server or a program, for the trial and the probes. It blocks, each
- * answer for at most TALK_ANSWER_MS. After a failure `line` says why. */
+/* A client of a line protocol (SMTP, LMTP, IMAP), for the trial, the probes and replays. It blocks,
+ * each answer for at most TALK_ANSWER_MS. After a failure `line` says why. */
 #ifndef MQ_MAILHOST_BASE_TALK_H
 #define MQ_MAILHOST_BASE_TALK_H
 

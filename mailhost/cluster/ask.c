@@ -1,4 +1,3 @@
-/* Sending, trying again, and the lease; the owner knows what is asked and why. */
 #include "mailhost/cluster/ask.h"
 
 #include <stdio.h>

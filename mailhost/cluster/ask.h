@@ -33,13 +33,13 @@ struct ask_lease { /* of one user and store; zeroed: none */
 
 enum ask_verdict {
     VERDICT_APPLIED,
-    VERDICT_AGAIN,      /* the same once more, after a while */
-    VERDICT_LEASE,      /* acquire the lease again, then the same */
-    VERDICT_RESUME,     /* the cluster stands elsewhere: read its cursors again */
+    VERDICT_AGAIN,      /* ask the same again, after a while */
+    VERDICT_LEASE,      /* acquire the lease again, and then ask the same */
+    VERDICT_RESUME,     /* the cluster has other cursors: read them again */
     VERDICT_RESYNC,     /* start with a full comparison */
-    VERDICT_SPLIT,      /* half of it */
+    VERDICT_SPLIT,      /* it is too big: send half of it */
     VERDICT_UNASSIGNED, /* no shard has this user */
-    VERDICT_REFUSED     /* for now: the next sweep tries again */
+    VERDICT_REFUSED     /* give up for now; the next sweep tries again */
 };
 
 enum ask_state {
@@ -85,21 +85,21 @@ void ask_init(struct ask *a, uv_loop_t *loop);
 void ask_close(struct ask *a);
 /* ASK_IDLE only. needs: enum ask_needs. */
 void ask_begin(struct ask *a, int kind, unsigned needs);
-/* The same question once more, at once. */
+/* Sends the same question again, at once. */
 void ask_send(struct ask *a);
-/* The same after a rest: 100 ms, doubling up to 2 s. */
+/* Sends the same question again after a rest of 100 ms, which doubles up to 2 s. */
 void ask_again(struct ask *a);
-/* Asks what the lease was for; ASK_IDLE if that was all. */
+/* Asks the question that needed the lease. Without such a question the state stays ASK_IDLE. */
 void ask_go_on(struct ask *a);
 void ask_lease_lost(struct ask *a);
-/* No further try. An answer that is under way still comes. */
+/* Cancels the next try. An answer that is under way still comes. */
 void ask_give_up(struct ask *a);
 bool ask_lease_enough(const struct ask *a);
 
 /* Appends the command that gives a lease back. NO_MEMORY. */
 enum status ask_pack_release(const char *user, const char *store, struct token token,
                              struct buffer *out);
-/* The holder of the lease that the answer at hand refuses; borrowed from that answer. */
+/* After a refused ASK_ACQUIRE: who holds the lease. The text is borrowed from the answer. */
 const char *ask_holder(const struct ask *a);
 
 #endif

@@ -1,4 +1,3 @@
-/* Encodes the message, and decodes the answer that belongs to its kind. */
 #include "mailhost/cluster/call.h"
 
 #include "base/must.h"

@@ -19,7 +19,7 @@ struct call {
     uint32_t deadline_ms;         /* 0: five seconds */
     void (*done)(struct call *c); /* it may start the call again, or free it */
     void *arg;
-    bool waits; /* for done(); otherwise the memory is the owner's */
+    bool waits; /* done() has not come yet; otherwise the memory is the owner's */
     /* The answer. done() borrows it, until it returns or starts the call again. */
     enum status status;             /* OK: applied. MALFORMED: the rows of a query are unreadable */
     const Mq__QueryResult *rows;    /* of a query; NULL unless the status is OK */

@@ -74,7 +74,7 @@ static void wait_for_next(struct uplink *u)
     }
 }
 
-/* The present one did not lead to the node. */
+/* Is there a further address to try, after one that did not lead to the node? */
 static bool has_another_address(const struct uplink *u)
 {
     return !u->stopping && u->tried > 0 && u->tried < u->lookups[u->node].lookup.addresses.n;
@@ -318,7 +318,7 @@ static void on_found(struct lookup *l, const char *problem)
     if (u->state != UPLINK_CONNECTING || u->socket_open || l != &u->lookups[u->node].lookup) {
         return;
     }
-    if (l->addresses.n > 0) { /* the last ones, if the resolver fails */
+    if (l->addresses.n > 0) { /* if the resolver fails, these are the last known ones */
         dial_next(u);
     } else {
         end_connection(u, problem != NULL ? problem : "the name has no address");
@@ -333,7 +333,8 @@ static void connect_next(struct uplink *u)
     uv_timer_start(&u->timer, on_timer, UPLINK_CONNECT_MS, 0);
     if (n->uplink == NULL) {
         n->uplink = u;
-        (void)lookup_init(&n->lookup, strchr(uplink_node(u), '@') + 1, on_found); /* checked */
+        /* feed_config_load() has checked the address. */
+        (void)lookup_init(&n->lookup, strchr(uplink_node(u), '@') + 1, on_found);
     }
     enum status s = lookup_start(&n->lookup, u->loop);
     if (s == OK) {

@@ -1,15 +1,15 @@
 /* The feed's connection to the cluster: one node at a time out of a list, over TLS. A handle around
  * proto/client's pure engine.
  *
- * Happy path: uplink_start -> connects -> hellos -> up() -> uplink_submit(); hints arrive through
- * event().
+ * The normal path is uplink_start -> connects -> hellos -> up() -> uplink_submit(); hints arrive
+ * through event().
  *
- * Failure: a connection that ends (or never begins) is followed by one to the next node of the
- * list, after 100 ms doubling up to 5 s while nothing works. If a node's name has several
- * addresses, each is tried first. Requests under way complete as the
- * client engine says (unknown or refused). A node that answers nothing to UPLINK_SILENT_MAX
- * requests in a row is left for the next one. uplink_submit without a connection is CLOSED: wait
- * for up(). After the loss of a node that has answered requests, the list begins again. */
+ * When a connection ends or fails, the uplink dials the next node of the list. The pause before
+ * that doubles from 100 ms to 5 s while nothing works. If a node's name has several addresses, each
+ * is tried first. Requests under way complete as the client engine says (unknown or refused). A
+ * node that answers nothing to UPLINK_SILENT_MAX requests in a row is left for the next one.
+ * uplink_submit without a connection is CLOSED: wait for up(). After the loss of a node that has
+ * answered requests, the list begins again. */
 #ifndef MQ_MAILHOST_CLUSTER_UPLINK_H
 #define MQ_MAILHOST_CLUSTER_UPLINK_H
 
@@ -56,12 +56,12 @@ struct uplink {
     bool socket_open, writing, ready, stopping, client_live;
     uv_prepare_t flush;
     struct client client;
-    unsigned node;                                /* index in the list */
+    unsigned node;                                /* index in `nodes` */
     unsigned tried;                               /* addresses of the node; 0: it answers */
-    struct uplink_node lookups[SETTING_LIST_MAX]; /* as nodes */
+    struct uplink_node lookups[SETTING_LIST_MAX]; /* one for each of `nodes` */
     uint64_t backoff_ms, opened_ms;
     unsigned silent;
-    bool has_answered;    /* the present node, to a request */
+    bool has_answered;    /* the present node has answered a request */
     uint64_t connections; /* for the status line */
     unsigned open_handles;
     char why[256];
@@ -85,8 +85,8 @@ void uplink_reload(struct uplink *u, struct tls_context *tls);
 void uplink_stop(struct uplink *u);
 /* Only for call.c. FULL or TOO_BIG as client_submit; CLOSED when no connection is ready. */
 enum status uplink_submit(struct uplink *u, struct client_request *r);
-/* The owner reports each request that came back: without an answer it counts for UPLINK_SILENT_MAX,
- * with one the count starts again. */
+/* The owner calls this for each request that has completed. A request without an answer counts for
+ * UPLINK_SILENT_MAX, and an answer resets the count. */
 void uplink_heard(struct uplink *u, bool answered);
 static inline bool uplink_ready(const struct uplink *u)
 {

@@ -1,4 +1,3 @@
-/* QueryMailboxes or QueryMessages, page after page. */
 #include "mailhost/cluster/user_record.h"
 
 #include <string.h>

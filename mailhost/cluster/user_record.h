@@ -1,6 +1,5 @@
-/* What the record has of one user's mailboxes: which store is the home, and what each store has. A
- * request: asked once, answered once, in pages. Or, with `mailbox`, the messages of one of them,
- * also those that are gone.
+/* Reads the record of one user in pages: the home, and what each store has of each mailbox. With
+ * `mailbox` it reads the messages of that mailbox instead, also the expunged ones. A request.
  *
  *   user_record_ask -> page() for each page, until it returns false -> done() once
  *
@@ -40,7 +39,8 @@ uint64_t user_record_elsewhere(const Mq__Mailbox *m, const Mq__StoreCursor *a,
 /* How many messages `a` has, and `b` lacks or has damaged. */
 uint64_t user_record_beyond(const Mq__Mailbox *m, const Mq__StoreCursor *a,
                             const Mq__StoreCursor *b);
-/* Does the store have the message, damaged or not? Of an expunged one: has it deleted it? */
+/* Does the store have the message, damaged or not? For an expunged message, true means that the
+ * store has deleted it. */
 bool user_record_has(const Mq__MessageRow *m, const char *store);
 bool user_record_damaged(const Mq__MessageRow *m, const char *store);
 

@@ -22,7 +22,7 @@ static const struct copy_target *target(const struct copier *c)
     return &c->config->copies[c->to];
 }
 
-/* Both copiers share the row of a problem. That of the partner matters more. */
+/* Both copiers share one entry for each problem. The partner's problem matters more. */
 static void raise_problem(struct copier *c, enum problem_kind kind, const char *object,
                           const struct problem_facts *facts)
 {
@@ -242,7 +242,7 @@ static void on_over(struct sender *sender)
     carry_out(c, u, step, r->why);
 }
 
-/* No gate can be reached: that is said once, and not for each user. */
+/* Reports an unreachable gate once, and not for each user. */
 static void say_unreachable(struct copier *c, const char *why)
 {
     c->dial_after_ms = now_ms(c) + COPIER_DIAL_MS;
@@ -296,7 +296,8 @@ static void on_dialled(struct sender *sender, const char *why)
 
 /* ---- is the mail there? ---- */
 
-/* One mailbox at a time. The next check finds the others. */
+/* Raises HIGHESTMODSEQ at home (see copier.h), for one mailbox at a time. The next check finds the
+ * others. */
 static void level_modseq(struct copier *c, struct copy_user *u, const Mq__Mailbox *m)
 {
     const Mq__StoreCursor *here = user_record_store(m, c->config->store);

@@ -23,13 +23,13 @@
 #define COPIER_DIAL_MS    2000u /* between two tries to connect */
 #define COPIER_DIALS_MAX  4u    /* connections that are being opened */
 #define COPIER_CHECKS     16u   /* at the same time */
-#define COPIER_MODSEQ_GAP 50u   /* by which the copy may be ahead: Dovecot keeps an old log */
+#define COPIER_MODSEQ_GAP 50u   /* the copy may be so far ahead: Dovecot keeps an old log */
 
 struct copier_lane {
     struct sender sender;
     struct copier *copier;
     struct copy_user *user;      /* of the run; NULL: there is none */
-    struct copy_user *confirmed; /* whose repair `confirm` ends; NULL: it is not under way */
+    struct copy_user *confirmed; /* `confirm` ends this user's repair; NULL: none is under way */
     struct call confirm;
 };
 
@@ -44,7 +44,7 @@ struct copier {
     struct loop *loop;
     const struct feed_config *config;
     unsigned to;                  /* COPY_PARTNER or COPY_THIRD */
-    const struct copier *partner; /* the other one, for that of the third store; else NULL */
+    const struct copier *partner; /* for the third store: the partner's copier; else NULL */
     struct tls_context *const *tls;
     struct problems *problems;
     struct uplink *uplink;
@@ -52,7 +52,7 @@ struct copier {
     void (*look)(struct copier *c, struct copy_user *u);
     /* Read the user's mail, and note in u->unreadable what Dovecot cannot read. */
     void (*read)(struct copier *c, struct copy_user *u);
-    /* Makes of the record's name of a mailbox that of this host's Dovecot, in place. */
+    /* Turns the record's name of a mailbox into that of this host's Dovecot, in place. */
     void (*name_here)(struct copier *c, char *name);
     /* As run.replayed. false: the user's repair must wait for the replay. May be NULL. */
     bool (*replayed)(struct copier *c, const char *user, const struct buffer **out);
@@ -66,12 +66,12 @@ struct copier {
         struct copy_user *user;
     } orders[COPIER_CHECKS];
     struct dsync errand;         /* for commands that are no runs */
-    struct copy_user *undeleted; /* whose kept mail the errand brings back; NULL: it does not */
-    uint64_t undeleted_ms;       /* names that order */
+    struct copy_user *undeleted; /* the errand brings back this user's kept mail; may be NULL */
+    uint64_t undeleted_ms;       /* ordered_ms of that order */
     struct copier_lane *lanes;
     unsigned lanes_n;
     struct throttle throttle;
-    unsigned tried; /* addresses of the other feed, in this round */
+    unsigned tried; /* addresses of the other feed that were tried in this round */
     uint64_t dial_after_ms, lookup_after_ms;
     char unreachable[RELAY_TEXT_MAX + 1]; /* why no lane gets a connection; empty: one has */
     bool stopping;
@@ -85,7 +85,8 @@ void copier_mark(struct copier *c, struct copy_user *u, enum copy_reason why);
 void copier_reported(struct copier *c, struct copy_user *u, enum copy_reason why, uint64_t digest);
 void copier_resumed(struct copier *c, struct copy_user *u);
 void copier_looked(struct copier *c, struct copy_user *u, uint64_t clean_ms, bool lost);
-/* Its store in the configuration has changed. The owner forgets or marks its users. */
+/* Call this when its store in the configuration has changed. The owner forgets or marks the
+ * users. */
 void copier_redial(struct copier *c);
 /* An administrator may have ordered something for this user. */
 void copier_touch(struct copier *c, struct copy_user *u);
@@ -93,12 +94,12 @@ void copier_touch(struct copier *c, struct copy_user *u);
 void copier_forget(struct copier *c, struct copy_user *u);
 /* In each turn of the loop: begins the runs and the checks that may begin. */
 void copier_turn(struct copier *c);
-/* To be called often: for all that waits for a time. */
+/* To be called often. It handles all timeouts. */
 void copier_tick(struct copier *c);
 /* Ends all runs. The memory stays until the loop has run out. */
 void copier_stop(struct copier *c);
 void copier_deinit(struct copier *c);
-/* The owner goes through its users at the end. */
+/* The owner calls this for each user at the end. */
 void copy_user_deinit(struct copy_user *u);
 
 #endif

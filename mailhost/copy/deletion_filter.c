@@ -122,7 +122,7 @@ static struct bytes name_of(const struct deletion_filter *b, const struct deleti
 
 /* ---- the totals of a mailbox ---- */
 
-/* Without a common message, dsync compares all. */
+/* For a state without a common message, dsync compares the whole mailbox. */
 static enum status on_state(struct deletion_filter *b, const struct dsync_item *item,
                             struct buffer *out)
 {
@@ -189,7 +189,8 @@ static enum status write_saved(const struct deletion_filter *b, uint32_t uid, st
     return dsync_stream_write(&b->home, 'C', value, out);
 }
 
-/* Puts in what the copy has before `uid`, the home's next change. at: the message `uid`, too. */
+/* Writes the copy's messages that come before `uid`, the home's next change. With `at` it also
+ * writes the message `uid`. */
 static enum status fill_up(struct deletion_filter *b, uint64_t uid, bool at, struct buffer *out)
 {
     enum status status = OK;
@@ -458,7 +459,7 @@ static bool keeps_its_name(const struct deletion_filter *b, const struct deletio
     return same;
 }
 
-/* Both trees are complete. */
+/* Runs when both trees are complete. */
 static enum status judge_trees(struct deletion_filter *b, struct buffer *out)
 {
     enum status status = b->copy_tree_whole ? OK : STATUS_MALFORMED;
@@ -470,7 +471,7 @@ static enum status judge_trees(struct deletion_filter *b, struct buffer *out)
         const struct deletion_filter_folder *f = &at[i];
         b->renamed = b->renamed || !keeps_its_name(b, f);
         if (f->uidnext <= 1 || find(&b->home_tree, &f->guid) != NULL || !name_is_taken(b, f)) {
-            continue; /* what never had mail may be merged; Dovecot makes each INBOX by itself */
+            continue; /* a folder that never had mail may be merged, such as a new INBOX */
         }
         struct bytes name = name_of(b, f);
         status = name.size == 5 && memcmp(name.data, "INBOX", 5) == 0
@@ -555,8 +556,8 @@ static enum status on_hello(struct deletion_filter *b, const struct dsync_item *
     return status;
 }
 
-/* What Dovecot at home sends, in this order. A mailbox that is alike on both sides, or that the
- * copy has just lost, has no more than its B. If it was the last one, then the end of all mailboxes
+/* Dovecot at home sends its items in this order. A mailbox that is alike on both sides, or that the
+ * copy has just lost, has only its item B. If it was the last one, then the end of all mailboxes
  * looks like the end of its attributes. */
 static const struct {
     enum deletion_filter_phase phase;
@@ -594,7 +595,7 @@ static bool is_inbox(const struct dsync_item *node)
            memcmp(name.data, "INBOX", 5) == 0;
 }
 
-/* An item that names a mailbox must name `from`. It then names `to`. */
+/* In a refill, an item that names a mailbox must name `from`. This changes the GUID to `to`. */
 static enum status swap_guid(struct deletion_filter *b, struct dsync_item *item,
                              const struct uuid *from, const struct uuid *to)
 {
@@ -692,7 +693,7 @@ static enum status on_copy_item(struct deletion_filter *b, struct dsync_item *it
     return status != OK ? status : pass(b, item, out);
 }
 
-/* Says why, if nothing has said it yet. */
+/* Sets the reason for the end of the run, unless there is one already. */
 static enum status broken(struct deletion_filter *b, enum status status, const char *whose)
 {
     if (b->end == DELETION_FILTER_RUNS) {

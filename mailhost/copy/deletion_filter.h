@@ -85,7 +85,7 @@ enum deletion_filter_phase {
     DELETION_FILTER_DONE
 };
 
-/* One mailbox, as an item of the stream has it. */
+/* One mailbox, as an item of the stream describes it. */
 struct deletion_filter_folder {
     struct uuid guid;
     uint64_t uidnext, messages, modseq;
@@ -93,7 +93,7 @@ struct deletion_filter_folder {
 };
 
 struct deletion_filter {
-    /* To read. */
+    /* The owner may read these. */
     enum deletion_filter_end end;
     char why[DELETION_FILTER_WHY_MAX]; /* a sentence without its full stop */
     struct uuid
@@ -137,8 +137,9 @@ enum status deletion_filter_from_copy(struct deletion_filter *b, const uint8_t *
 
 /* BUSY comes from the home's direction, in runs without a state. Call this for each message that
  * the copy has in b->wanted, in the order of their UIDs, and then deletion_filter_filled(), which
- * goes on as deletion_filter_from_home() does. What the home sends meanwhile waits here, but better
- * pause it. deletion_filter_fill(): INVALID for a UID out of order, TOO_BIG, NO_MEMORY. */
+ * goes on as deletion_filter_from_home() does. The filter buffers what the home sends meanwhile,
+ * but the caller should pause the home. deletion_filter_fill(): INVALID for a UID out of order,
+ * TOO_BIG, NO_MEMORY. */
 enum status deletion_filter_fill(struct deletion_filter *b, uint32_t uid, struct bytes guid);
 enum status deletion_filter_filled(struct deletion_filter *b, struct buffer *out);
 

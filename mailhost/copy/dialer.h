@@ -1,5 +1,5 @@
-/* A connection of its own to the gate of the partner (gate.h), for something that must not wait
- * behind mail that is copied. A handle, embedded in its owner.
+/* A separate connection to the gate of the partner (gate.h), for messages that must not wait behind
+ * mail that is copied. A handle, embedded in its owner.
  *
  *   dialer_turn -> it dials, if it must -> ready() -> frame() ... -> closed() */
 #ifndef MQ_MAILHOST_COPY_DIALER_H
@@ -25,13 +25,13 @@ struct dialer {
     uint64_t since_ms; /* by clock_boot_ms() */
     struct copy_target target;
     struct lookup lookup;
-    unsigned tried; /* addresses */
+    unsigned tried; /* addresses that were tried */
     struct connection connection;
 };
 
 /* Each call dials again, if there is no connection. It also follows a change of the partner. */
 void dialer_turn(struct dialer *d);
-/* It may dial again later. The memory stays until the loop has run out. */
+/* A later dialer_turn() dials again. The memory stays until the loop has run out. */
 void dialer_close(struct dialer *d);
 
 #endif

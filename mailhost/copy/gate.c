@@ -13,21 +13,21 @@
 #include "proto/net/loop.h"
 #include "proto/words.h"
 
-#define CROWD_MIN       4u /* more handshakes of one address wait for those of others */
+#define CROWD_MIN       4u /* an address with more handshakes waits for those of others */
 #define STEPS_CROWD_MAX 8u /* of handshakes, in a turn of the loop */
 #define STEPS_MAX       32u
 
 enum gate_state {
     GATE_GREETS,
     GATE_READY,
-    GATE_ASKS,    /* the cluster for the user's mailboxes */
+    GATE_ASKS,    /* waits for the user's mailboxes from the record */
     GATE_LENDS,   /* Dovecot collects stranded mail */
     GATE_REPAIRS, /* Dovecot gives up messages that are replaced */
     GATE_SWAPS,   /* after a refill */
     GATE_PRUNES,  /* after a run */
-    GATE_OPENS,   /* Dovecot */
+    GATE_OPENS,   /* waits until Dovecot has started dsync */
     GATE_RUNS,
-    GATE_ENDS /* Dovecot gets no more, and finishes */
+    GATE_ENDS /* Dovecot gets no more input, and finishes */
 };
 
 struct gate_session {
@@ -42,16 +42,16 @@ struct gate_session {
     bool connected;
     char user[USER_NAME_MAX + 1];
     struct user_record record;
-    struct message_list *list; /* NULL: it is not asked for */
+    struct message_list *list; /* NULL: no listing is under way */
     struct deletion_filter filter;
     struct setting_list namespaces; /* that may be copied of this user */
     struct buffer passed;
     bool moved;                    /* the user had another home before */
     char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
-    struct prune_bounds bounds;    /* of what the home wants deleted after the run */
+    struct prune_bounds bounds;    /* for the prune after the run */
     struct buffer unreadable;      /* for the filter */
     struct buffer replayed;        /* queue IDs whose messages must not go home */
-    bool lacks_folders;            /* says the home */
+    bool lacks_folders;            /* as the home has said in its BEGIN */
     /* TIDY is not done: the record still has held messages that this store gave up, or a surplus
      * waits for a run. */
     bool repeats;
@@ -96,7 +96,7 @@ static void on_dsync_closed(struct dsync *d)
     free(s);
 }
 
-/* When nothing of ours is under way any more. */
+/* Frees the session once the connection has closed and nothing else is under way. */
 static void maybe_free(struct gate_session *s)
 {
     if (!s->connected && !s->record.call.waits && s->stranded.step == STRANDED_IDLE &&
@@ -136,7 +136,7 @@ static void session_over(struct gate_session *s, enum mail_end end, const char *
     }
 }
 
-/* Ends Dovecot's part first, if there is one. */
+/* If Dovecot works on the run, it must end first. */
 static void stop_run(struct gate_session *s, enum mail_end end, const char *why)
 {
     if (s->state >= GATE_OPENS) {
@@ -236,7 +236,8 @@ static void on_pruned(struct prune *p)
     session_over(s, p->end == MAIL_END_DONE && s->filter.renamed ? MAIL_END_AGAIN : p->end, p->why);
 }
 
-/* This Dovecot has left the run early. It tells the reason neither to the home nor to us. */
+/* If this host's Dovecot has left the run early, this reads the reason from its log. Dovecot tells
+ * it neither to the home nor to us. */
 static bool asks_why(struct gate_session *s)
 {
     struct dsync *d = &s->relay.dsync;
@@ -659,7 +660,8 @@ static void ask_messages(struct gate_session *s)
     }
 }
 
-/* What the deletion filter lets through. If Dovecot has closed first, its end follows. */
+/* Gives Dovecot what the deletion filter has let through. CLOSED is no failure, because
+ * on_dsync_ended() follows. */
 static void pass_on(struct gate_session *s, enum status filtered)
 {
     enum status status =
@@ -691,14 +693,14 @@ static bool has_failed(struct bytes header)
     return failed;
 }
 
-/* After a run that this side has ended, the other one may still have sent something of it. */
+/* After this side has ended a run, frames of that run may still arrive. */
 static enum status on_frame(struct connection *c, const struct frame *f)
 {
     struct gate_session *s = container_of(relay_of(c), struct gate_session, relay);
     if (f->kind == FRAME_MAIL_BEGIN) {
         s->used_ms = s->gate->loop->now_ms;
         return s->state != GATE_READY ? STATUS_MALFORMED
-               : s->list != NULL      ? STATUS_BUSY /* of the last run; it is ending */
+               : s->list != NULL      ? STATUS_BUSY /* the last run's listing is ending */
                                       : take_begin(s, f);
     }
     bool granted;
@@ -859,7 +861,7 @@ static bool on_accept(struct acceptor *a)
     bool crowd =
         take_slot(s, &g->greeting, identity, g->greeting_max, g->greeting_max / 2) > CROWD_MIN;
     c->handshake_steps_max = crowd ? STEPS_CROWD_MAX : identity == g->known_address ? 0 : STEPS_MAX;
-    connection_start(c, *g->tls, true, alpns); /* nothing, if it was this one */
+    connection_start(c, *g->tls, true, alpns); /* does nothing if take_slot() has closed it */
     return true;
 }
 

@@ -29,11 +29,11 @@
 #include "proto/net/refused_lines.h"
 
 #define GATE_SESSIONS_MAX 256u
-#define GATE_SHARE_MAX    66u /* of them for one certificate: [copy] runs_max, promises, shadows */
+#define GATE_SHARE_MAX    66u     /* for one certificate: [copy] runs_max, promises, shadows */
 #define GATE_IDLE_MS_MAX  600000u /* without a run */
-#define GATE_ADMIT_MS_MAX 10000u  /* that a run waits for admit() */
+#define GATE_ADMIT_MS_MAX 10000u  /* a run waits so long for admit() */
 #define GATE_GREETING_MAX 1024u   /* handshakes, if the process may open enough files */
-#define GATE_GREETING_MS  2000u   /* that each gets at least, so that far hosts get in, too */
+#define GATE_GREETING_MS  2000u   /* a handshake gets at least so long, for far hosts */
 
 enum gate_change {
     GATE_COPIED,
@@ -62,16 +62,17 @@ struct gate {
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
     /* The answer to a store that asks for a promise (mailhost/lease/lease.h). */
     bool (*promises)(struct gate *g, const char *to);
-    /* A FRAME_MAIL_SHADOWS of the partner; with f == NULL, any connection ends. May be NULL. */
+    /* Gets each FRAME_MAIL_SHADOWS of the partner, and f == NULL when any connection ends. May be
+     * NULL. */
     enum status (*shadows)(struct gate *g, struct connection *c, const struct frame *f);
     void *arg;
     bool disk_full; /* the owner keeps it up to date: only users with a repair order have runs */
     struct acceptor acceptor;
     struct list sessions;
-    struct slots greeting; /* those of them that have shown no certificate yet */
+    struct slots greeting; /* sessions that have shown no certificate yet */
     struct slots admitted; /* the others */
     unsigned greeting_max;
-    uint64_t known_address; /* from which the partner came last */
+    uint64_t known_address; /* the partner came from there last */
     struct refused_lines refused_lines;
     struct prune_seen seen;
     uint64_t kept_total; /* deleted messages that this store has kept */

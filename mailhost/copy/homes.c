@@ -149,7 +149,8 @@ static void dispute(struct homes *h, struct home_user *u, bool disputed)
 void homes_forgotten(struct homes *h, const char *user)
 {
     const struct home_user *u = homes_find(h, user);
-    /* The copy often reports first. Only the home knows that no home is going to arise. */
+    /* The copy often reports first, so a missing home is normal there. Only the home can tell that
+     * the record has forgotten it. */
     if (u != NULL && strcmp(u->home.store, h->config->store) == 0) {
         homes_ask(h, user);
         dispute(h, find(h, user), true);
@@ -273,8 +274,8 @@ static bool fits(const char *text, size_t size)
     return strlen(text) < size && strpbrk(text, "\t\n") == NULL;
 }
 
-/* The old cluster may have moved users here after the survivor heard of it last. Their generations
- * would beat those of the new record for ever. */
+/* The old cluster may have moved users here after the last entry that the surviving node has. Their
+ * generations would beat those of the new record for ever, so this store forgets them. */
 static void give_up_own_home(void *arg, struct home_user *u)
 {
     struct homes *h = arg;
@@ -322,7 +323,7 @@ void homes_keep_mode(struct homes *h, uint32_t mode)
     }
 }
 
-/* The orders of a takeover are about to come. */
+/* From PAIR_TAKEN on, orders to move users are about to come. So the watch hurries. */
 void homes_keep_place(struct homes *h, const struct pair_place *place)
 {
     h->place = *place;
@@ -339,7 +340,7 @@ void homes_close(struct homes *h, struct home_user *u)
     u->line = add_user(h, u);
 }
 
-/* A node that somebody has taken over must not revoke the certificates of the future. */
+/* A node in the hands of an attacker must not be able to revoke future certificates. */
 bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a)
 {
     bool more = false;
@@ -355,7 +356,7 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a)
 
 /* ---- what the record says ---- */
 
-/* A user who is closed has no mail, and so comes first. */
+/* A closed user is not served anywhere, and so leaves first. */
 static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *row,
                          const struct homes_plan *p)
 {
@@ -468,14 +469,15 @@ void homes_ask(struct homes *h, const char *user)
     query.body_case = MQ__QUERY__BODY_MAILBOXES;
     query.mailboxes = &m;
     q->call = (struct call){.user = q->user, .done = on_answer, .arg = h};
-    (void)call_start(&q->call, h->uplink, &query.base); /* whoever needs it asks again */
+    (void)call_start(&q->call, h->uplink, &query.base); /* after a failure the caller asks again */
 }
 
 /* ---- the watch ---- */
 
 static void watch_next(struct homes *h);
 
-/* The partner can bring any number of names into the record. Only our own take memory here. */
+/* The partner can bring any number of names into the record. So the table takes only users whom
+ * this host knows, or who move here. */
 static bool take_page(struct homes *h, const Mq__QueryResult *r)
 {
     for (size_t i = 0; i < r->n_homes; i++) {

@@ -28,8 +28,8 @@
 #define HOMES_BUCKETS       32768u
 #define HOMES_WATCH_MS      2000u
 #define HOMES_HURRY_MS      150u   /* instead, while users move */
-#define HOMES_MOVES_MS      10000u /* so long after the last news of a move */
-#define HOMES_ALONE_MS      4000u  /* without an answer to the watch */
+#define HOMES_MOVES_MS      10000u /* the watch hurries for so long after news of a move */
+#define HOMES_ALONE_MS      4000u  /* without an answer to the watch for so long: homes_alone() */
 #define HOMES_QUESTIONS_MAX 8u     /* at the same time */
 
 /* The part of a user that the file has. */
@@ -48,7 +48,7 @@ struct home_user {
     uint64_t asked_ms;   /* when the last question that was answered began */
     uint64_t run_ms;     /* when the last run of its home was admitted here */
     struct list dispute; /* homes->disputed */
-    bool homeless;       /* by the last answer of the record */
+    bool homeless;       /* the last answer of the record named no home */
     bool gave_up; /* it is closed for a move away from here, which the record has forgotten */
     /* While this store shall become the home (takeover.h), or give the user up (handover.h). */
     struct list move;  /* homes->moving */
@@ -66,7 +66,7 @@ struct home_user {
         struct list changed, drain;
         uint64_t version, changed_ms, in_force_ms;
         bool kept_out;     /* by its last change */
-        uint32_t sessions; /* that were found here and should not be, in all */
+        uint32_t sessions; /* how many were found here that should not be, in total */
     } route;
     char name[];
 };
@@ -77,10 +77,10 @@ struct home_question {
     uint64_t began_ms;
 };
 
-/* Of a store, by the clock of this host; 0: not known. */
+/* Times of a store, by the clock of this host; 0: not known. */
 struct store_times {
     uint64_t complete_ms; /* it has reported all that it had then */
-    uint64_t safe_ms;     /* and all of that has its copy */
+    uint64_t safe_ms;     /* all mail up to then also has its copy */
 };
 enum { TIMES_OWN, TIMES_PARTNER, TIMES };
 
@@ -102,7 +102,7 @@ struct homes {
     struct pair_place place;
     uint64_t place_line;    /* the file has it when it has synced so many lines */
     struct uuid configured; /* [feed] cluster_id */
-    bool recovered;         /* `clusterctl recover` has replaced that cluster */
+    bool recovered;         /* `clusterctl recover` has replaced the configured cluster */
     struct revoked revoked;
     struct state_file file;
     struct home_user *buckets[HOMES_BUCKETS];
@@ -112,7 +112,7 @@ struct homes {
     struct home_question questions[HOMES_QUESTIONS_MAX];
     struct {
         struct call call;
-        shard_id shard; /* that is asked, or comes next */
+        shard_id shard; /* the one that is being asked, or comes next */
         uint8_t after[USER_NAME_MAX];
         size_t after_size;
         uint64_t first_page_ms;        /* replicated time, of this shard in this round */
@@ -123,7 +123,7 @@ struct homes {
         uint64_t began_ms, whole_ms;
         struct store_times times[TIMES]; /* of this round, so far */
         bool repeats;                    /* the next round reads all homes */
-        bool fails, failed; /* a shard did not answer: in the last round or this one; in this one */
+        bool fails, failed; /* a shard was silent: in this or the last round; in this round */
     } watch;
 };
 
@@ -156,7 +156,7 @@ void homes_ask(struct homes *h, const char *user);
 void homes_each(struct homes *h, void (*each)(void *arg, struct home_user *u), void *arg);
 /* The user leaves. Only a later generation, or the end of the order, opens it again. */
 void homes_close(struct homes *h, struct home_user *u);
-/* The record has mail of this user, and no home. */
+/* Call this when the record has mail of the user, and no home. */
 void homes_forgotten(struct homes *h, const char *user);
 /* The takeover of the user has ended. */
 void homes_moved(struct homes *h, struct home_user *u);

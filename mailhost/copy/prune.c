@@ -195,7 +195,8 @@ static void on_listed(struct user_record *r, enum status status)
     list_next(p);
 }
 
-/* A mailbox that fails stops no other. After a folder another run ends its subscription. */
+/* A mailbox that fails stops no other one. After a folder has gone, another run must end its
+ * subscription. */
 void prune_moved(struct prune *p)
 {
     *p->kept_total += p->dsync->end == DSYNC_OK ? p->uids.n : 0;

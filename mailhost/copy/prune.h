@@ -30,7 +30,7 @@
 #define PRUNE_SEEN_MAX      65536u /* in each half of prune_seen; new ones replace old ones */
 
 struct prune_bounds {    /* replicated times; zero: nothing is to be pruned */
-    uint64_t deleted_ms; /* deletions that the record had by then go */
+    uint64_t deleted_ms; /* only deletions that the record had by then are followed */
     uint64_t gained_ms;  /* by then the record had all that the home had gained before them */
 };
 
@@ -38,14 +38,14 @@ struct prune_bounds {    /* replicated times; zero: nothing is to be pruned */
 struct prune_plan {
     const char *home, *copy; /* stores; borrowed. All else but the bounds is zero at first */
     struct prune_bounds bounds;
-    uint64_t home_ms; /* when it replaced another home; 0: it is the first */
+    uint64_t home_ms; /* when the home replaced another one; 0: it is the first */
     bool waits;       /* nothing may go now */
 };
 
 enum prune_work {
     PRUNE_NOTHING,
     PRUNE_MESSAGES,
-    PRUNE_FOLDER,    /* and its messages */
+    PRUNE_FOLDER,    /* the folder goes, with its messages */
     PRUNE_UNREPORTED /* a folder that the home never reported, with all that the record has of it */
 };
 enum prune_step { PRUNE_IDLE, PRUNE_READS, PRUNE_LISTS, PRUNE_MOVES };
@@ -73,7 +73,7 @@ struct prune {
     enum prune_step step;
     struct prune_plan plan;
     struct user_record record;
-    struct buffer mailboxes; /* that have work */
+    struct buffer mailboxes; /* of struct prune_mailbox: those that have work */
     size_t at;
     struct uid_set uids;
 };
@@ -92,7 +92,7 @@ void prune_moved(struct prune *p);
 /* Reads the file, or makes it. directory: borrowed. NO_MEMORY, or the status of an errno; `s` then
  * works in memory alone. */
 enum status prune_seen_open(struct prune_seen *s, int directory);
-/* Without memory it is forgotten. */
+/* If there is no memory, the entry is dropped. */
 void prune_seen_add(struct prune_seen *s, const struct deletion *d);
 void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message);
 void prune_seen_deinit(struct prune_seen *s);

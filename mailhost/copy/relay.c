@@ -1,4 +1,3 @@
-/* Bytes in both directions, and who must wait for whom. */
 #include "mailhost/copy/relay.h"
 
 #include <stdio.h>
@@ -49,7 +48,7 @@ void relay_dsync_drained(struct relay *r)
 static void send_header(struct connection *c, enum frame_kind kind, const ProtobufCMessage *m,
                         struct bytes payload)
 {
-    uint8_t packed[2048]; /* as proto/frame.c has it */
+    uint8_t packed[2048]; /* the limit of proto/frame.c */
     must(protobuf_c_message_get_packed_size(m) <= sizeof(packed));
     struct bytes header = {packed, protobuf_c_message_pack(m, packed)};
     if (connection_send_frame(c, kind, header, payload) != OK) {

@@ -32,14 +32,14 @@ static inline struct relay *relay_of(struct connection *c)
     return container_of(c, struct relay, connection);
 }
 
-/* Closes the connection if it does not fit. */
+/* Closes the connection if the data does not fit into its queue. */
 void relay_send(struct relay *r, struct bytes data);
 /* BUSY: Dovecot takes no more for now. The frame stays with the connection, as connection_ops.frame
  * has it, until dsync has drained. FULL and NO_MEMORY as dsync_write(). */
 enum status relay_take(struct relay *r, struct bytes data);
 /* Nothing is read from Dovecot while this is on. */
 void relay_throttle(struct relay *r, bool on);
-/* struct connection_ops.drained, and dsync.drained. */
+/* The owner calls these from connection_ops.drained and from dsync.drained. */
 void relay_connection_drained(struct relay *r);
 void relay_dsync_drained(struct relay *r);
 

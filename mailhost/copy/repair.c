@@ -71,7 +71,7 @@ struct repair_progress repair_decode(const Mq__MailRepair *m)
 
 /* ---- the scan ---- */
 
-/* With numbers above all that any store may have given out. */
+/* The result has a UIDNEXT and a MODSEQ above all that any store may have given out. */
 static struct dsync_mailbox describe(const Mq__Mailbox *m, const Mq__StoreCursor *copy)
 {
     uint64_t uidnext = m->uidnext, modseq = m->highestmodseq;
@@ -178,7 +178,8 @@ static void adopt_stray_inbox(struct repair_scan *s, const struct repair_progres
     }
 }
 
-/* The copy is that of another person, or the home has lost everything. */
+/* The copy has another INBOX, which is not younger than that of the home. It may be another
+ * person's, or the home has lost everything. */
 static bool copy_is_older(const struct repair_scan *s)
 {
     return !uuid_zero(&s->stray.guid) && s->stray.messages > 0 &&

@@ -34,7 +34,7 @@ enum repair_step { REPAIR_FOLDERS, REPAIR_MESSAGES, REPAIR_KEPT, REPAIR_TIDY };
 
 struct repair_progress {
     enum repair kind;
-    uint64_t generation, ordered_ms; /* name the order */
+    uint64_t generation, ordered_ms; /* these two identify the order */
     struct undelete undelete;        /* of the order; each feed reads it from the record */
     enum repair_step step;
     struct uuid after;  /* the step is done with the mailboxes up to this one */
@@ -45,9 +45,9 @@ struct repair_progress {
 /* An order is for one copy: the one that it names, or else the partner. Returns NULL in place of a
  * home whose order is for the other one. to: COPY_PARTNER or COPY_THIRD. */
 const Mq__Home *repair_order(const Mq__Home *home, const char *third, unsigned to);
-/* Takes the order of the record. home: may be NULL. true: it is another one than before. */
+/* Takes the order of the record. home may be NULL. Returns true if the order has changed. */
 bool repair_follow(struct repair_progress *p, const Mq__Home *home);
-/* The same for an order that was read before. */
+/* Like repair_follow(), for an order that was read before. */
 bool repair_adopt(struct repair_progress *p, const struct repair_progress *order);
 /* `out` borrows from p. */
 void repair_encode(const struct repair_progress *p, Mq__MailRepair *out);
@@ -60,11 +60,11 @@ struct repair_scan {
     bool lacks_folders;           /* see MailBegin. All else is zero at first */
     uint64_t record_ms;           /* replicated time of the first page */
     struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */
-    uint32_t reported_uidnext;    /* the record has all that the home has there below it */
+    uint32_t reported_uidnext;    /* the record has all of the home's messages below this UID */
     uint32_t copy_uidnext;        /* the same for the copy */
-    bool copy_unread;             /* it has not read back all of that */
+    bool copy_unread;             /* the copy has not read all of these back */
     uint64_t copy_holds;          /* with held messages: how many messages the record has there */
-    bool discards;                /* it is an image of the home, and has taken no mail of its own */
+    bool discards;                /* the copy is a seed that has taken no mail of its own */
     bool unusable;                /* the copy must start this mailbox again in any case */
     bool unscrubbed;              /* the home has not read the mailbox since the order */
     bool stray_deleted;           /* the home has reported that `stray` is gone */

@@ -15,7 +15,7 @@ struct run {
     struct uuid probe;
     const struct buffer *unreadable; /* the messages to leave out (deletion_filter_rules) */
     bool lacks_folders;              /* see MailBegin */
-    bool must_gain;                  /* it fails if it is in vain */
+    bool must_gain;                  /* the run fails if it ends `in_vain` */
     struct prune_bounds prune;
     struct repair_progress repair;
     const struct buffer *replayed; /* for a repair: see FRAME_MAIL_BEGIN; may be NULL */

@@ -468,7 +468,8 @@ static void take_mailbox(struct copy_facts *f, const Mq__Mailbox *m, const Mq__Q
     const Mq__StoreCursor *home = user_record_store(m, f->home),
                           *copy = user_record_store(m, f->copy);
     f->held |= m->held_messages > 0 && (home != NULL || copy != NULL);
-    /* A damaged message makes the other one the only one. The reader names these. */
+    /* If a message is damaged in one store, the record counts it as only in the other. readback.h
+     * reports these messages, so they do not count here. */
     uint64_t home_damaged = home != NULL ? home->damaged : 0;
     if (home != NULL &&
         user_record_beyond(m, home, copy) > home_damaged + (copy != NULL ? copy->damaged : 0)) {
@@ -544,7 +545,7 @@ static bool fill_copy(struct schedule *s, struct copy_user *u, const struct copy
         u->compared_ms = 0;
         return false;
     }
-    u->compared_ms = u->compared_ms != 0 ? u->compared_ms : u->copied_ms; /* it may report now */
+    u->compared_ms = u->compared_ms != 0 ? u->compared_ms : u->copied_ms; /* a report may come */
     unsigned vain = u->comparisons > 0 ? u->comparisons - 1 : 0;
     if (u->state == COPY_IDLE && u->copied_ms >= u->compared_ms &&
         now_ms >= u->compared_ms + backoff_ms(SCHEDULE_SETTLE_MS, vain, SCHEDULE_PATIENCE_MAX_MS)) {

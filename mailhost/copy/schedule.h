@@ -13,8 +13,9 @@
  * waits longer each time, but new mail shortens that.
  *
  * When the feed starts, each user gets one run unless the copy is known to have all
- * (mailhost/resume.h). Such long runs always have one lane, and at most a quarter of all, so new
- * mail does not wait for a first copy. Important users go first; otherwise the oldest change does.
+ * (mailhost/resume.h). Such long runs always have one lane, and at most a quarter of all (see
+ * SCHEDULE_LONG_MIN), so new mail does not wait for a first copy. Important users go first;
+ * otherwise the oldest change does.
  *
  * The exit code of a run proves nothing. So a *check* reads the user's record some time after each
  * run, and all users have one in turn. Mail that the copy still lacks gets a run that compares
@@ -39,18 +40,18 @@
 
 #define SCHEDULE_FLAGS_MS         1000u
 #define SCHEDULE_REST             5u
-#define SCHEDULE_SHORT_MS         250u /* so much of a run needs no rest */
+#define SCHEDULE_SHORT_MS         250u /* a run of this length needs no rest */
 #define SCHEDULE_SLOW_MS          2000u
 #define SCHEDULE_REST_MAX_MS      10000u
 #define SCHEDULE_PATIENCE_MIN_MS  1000u
 #define SCHEDULE_PATIENCE_MAIL_MS 5000u /* at most, after a failure, when new mail has come */
 #define SCHEDULE_PATIENCE_MAX_MS  300000u
 #define SCHEDULE_REPORT_MS        1500u   /* for the record to catch up with a run, at first */
-#define SCHEDULE_SETTLE_MS        30000u  /* the same, before we believe that it will not */
+#define SCHEDULE_SETTLE_MS        30000u  /* after so long the record is not expected to catch up */
 #define SCHEDULE_CHECK_MS         200u    /* from one check in turn to the next */
 #define SCHEDULE_HELD_MS          3000u   /* between the checks of a user with held deletions */
 #define SCHEDULE_ORDER_MS         600000u /* between two repairs that the feed orders itself */
-#define SCHEDULE_YIELD_MS         1000u   /* that the third store may keep the partner waiting */
+#define SCHEDULE_YIELD_MS         1000u   /* the third store may keep the partner waiting so long */
 #define SCHEDULE_LONG_MIN         3u      /* lanes for long runs, if a quarter of all is less */
 #define SCHEDULE_REPEATS_MAX      4u /* in a row: the copy may be unable to take a folder's name */
 #define SCHEDULE_READ_FAILURES    2u /* in a row: a message may be unreadable */
@@ -84,7 +85,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     /* Runs: */
     enum copy_state state;
     enum copy_reason why; /* while it runs: that of the next run, if `again` */
-    bool again;           /* changed during its run */
+    bool again;           /* the user has changed during its run */
     bool slow;            /* its last run took long */
     uint64_t digest;      /* of the last schedule_reported() during its run; 0: none */
     unsigned failures;
@@ -95,8 +96,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     uint64_t ended_ms;      /* of the last run */
     uint64_t failed_ms;     /* the end of the first of the `failures` */
     uint64_t looked_ms;     /* the start of the last visit that reported all */
-    uint64_t rest_until_ms; /* after that run */
-    uint64_t due_ms;        /* of the next one */
+    uint64_t rest_until_ms; /* after the last run */
+    uint64_t due_ms;        /* of the next run */
     uint64_t copied_ms;     /* the end of the last good run; 0: none yet */
     struct buffer dsync;    /* the state of the last run */
     enum copy_storage storage;
@@ -105,7 +106,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     struct list checks;
     uint64_t check_ms;    /* of the next one; 0: in turn */
     unsigned comparisons; /* runs in a row after which the copy still lacked mail */
-    uint64_t compared_ms; /* when the last of them was ordered, or the run before them ended */
+    uint64_t compared_ms; /* when the last such run was ordered, or the one before ended */
     /* Deletions: */
     enum copy_deletions deletions;
     struct prune_bounds bounds;
@@ -116,11 +117,11 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     struct repair_progress repair;
     unsigned repair_failures; /* in a row */
     unsigned vain_runs;       /* in a row, that the repair has had to repeat */
-    uint64_t repair_ms;       /* after many of them, runs are normal ones until then */
+    uint64_t repair_ms;       /* after many failures, runs do not repair until then */
     uint64_t undeleted_ms;    /* ordered_ms of the last undelete whose part in this store is done */
     uint64_t undelete_ms;     /* after a failure of that part: when it is tried again */
-    uint64_t ordered_ms;      /* when this feed last ordered one; 0: never */
-    uint64_t verify_ms; /* its last step waits for a visit from this time on; 0: it does not */
+    uint64_t ordered_ms;      /* when this feed last ordered a repair; 0: never */
+    uint64_t verify_ms; /* the last step waits for a visit from this time on; 0: it does not */
 };
 
 struct schedule {
@@ -129,20 +130,20 @@ struct schedule {
     uint64_t in_turn_ms;                       /* of the next check in turn */
     unsigned runs, long_runs;                  /* under way */
     uint64_t runs_total;
-    bool apart; /* the two stores are not one storage */
+    bool apart; /* a probe has shown that the two stores are not one storage */
 };
 
 /* What a check has found in the record. */
 struct copy_facts {
     const char *home, *copy, *third; /* stores; borrowed */
-    unsigned to;                     /* which one `copy` is. All else is zero at first */
+    unsigned to;                     /* COPY_PARTNER or COPY_THIRD. All else is zero at first */
     uint64_t began_ms;               /* by our clock */
     uint64_t record_ms;              /* replicated time of the first page */
     bool elsewhere;                  /* the record has another home of the user */
     bool held;                      /* deletions wait for an administrator, or for the other copy */
     bool lacks;                     /* the copy has lacked mail for SCHEDULE_SETTLE_MS */
-    bool surplus;                   /* it has mail that the home has deleted */
-    bool strays, old_strays;        /* it has mail that the home never reported; for so long */
+    bool surplus;                   /* the copy has mail that the home has deleted */
+    bool strays, old_strays;        /* it has mail that the home never reported; old: settled */
     bool diverged;                  /* it has other mail than the home under one UID */
     struct repair_progress ordered; /* by an administrator */
 };
@@ -156,7 +157,7 @@ struct schedule_step { /* what the caller has to do */
     bool confirm;      /* tell the record that the repair is done */
     bool order;        /* a repair would bring stranded mail home */
     enum schedule_problem problem;
-    enum mail_end cause; /* of a problem that begins. DONE: the record says what no run did */
+    enum mail_end cause; /* of a new problem; DONE: runs succeed, but the copy lacks mail */
 };
 
 void schedule_init(struct schedule *s);
@@ -197,15 +198,16 @@ struct schedule_step schedule_checked(struct schedule *s, struct copy_user *u,
                                       const struct copy_facts *f, uint64_t now_ms);
 /* The user is gone from this host, or is at home elsewhere. A run under way still ends. */
 void schedule_forget(struct copy_user *u);
-/* Its next run compares everything. */
+/* The user's next run compares everything. */
 void schedule_forget_state(struct copy_user *u);
 
 /* ---- what comes next ---- */
 
-/* To be called often, before the next two. */
+/* To be called often, and before schedule_has_run() and schedule_next_run(). */
 void schedule_tick(struct schedule *s, uint64_t now_ms);
 bool schedule_has_run(const struct schedule *s, unsigned runs_max);
-/* If there is one. The caller gives the run a probe if it asks for it. */
+/* Call this only if schedule_has_run(). If out_run->probes is set, the caller fills in the
+ * probe. */
 struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint64_t now_ms,
                                     struct run *out_run);
 /* NULL: no check is due. */

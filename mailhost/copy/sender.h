@@ -18,9 +18,9 @@ enum sender_state {
     SENDER_CONNECTS,
     SENDER_READY,
     SENDER_PROBES, /* Dovecot makes the folder that the copy must not see */
-    SENDER_ASKS,   /* the gate */
-    SENDER_OPENS,  /* dsync */
-    SENDER_RUNS,   /* dsync does */
+    SENDER_ASKS,   /* waits for the gate's answer to BEGIN */
+    SENDER_OPENS,  /* waits until Dovecot has started dsync */
+    SENDER_RUNS,   /* dsync runs */
     SENDER_ENDS,   /* dsync has ended; the gate has not confirmed it yet */
     SENDER_STOPS,  /* the gate, or the connection, has ended; dsync has not yet */
     SENDER_KEEPS   /* stranded mail is here, and goes to its mailbox */
@@ -63,7 +63,7 @@ void sender_start(struct sender *r, const struct run *run);
 void sender_tick(struct sender *r);
 /* Ends the connection, and so the run. */
 void sender_hang_up(struct sender *r, const char *why);
-/* For good. The memory stays until the loop has run out. */
+/* Closes the sender for good. The memory stays until the loop has run out. */
 void sender_close(struct sender *r);
 
 #endif

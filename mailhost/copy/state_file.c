@@ -77,7 +77,7 @@ enum status state_file_read(struct state_file *f, bool (*take)(struct state_file
     bool cut = false, damaged = false, first = true;
     while (!damaged && fgets(line, sizeof(line), in) != NULL) {
         bool whole = is_whole(line);
-        damaged = whole ? cut || !take(f, line + SUM_SIZE) : first; /* no append makes the first */
+        damaged = whole ? cut || !take(f, line + SUM_SIZE) : first; /* no crash cuts the first */
         cut = !whole;
         first = false;
     }
@@ -120,7 +120,7 @@ static bool write_all(int fd, const struct buffer *b)
     return true;
 }
 
-/* In a thread. */
+/* Runs in a thread. */
 static void on_work(uv_work_t *w)
 {
     struct state_file *f = container_of(w, struct state_file, work);

@@ -27,7 +27,7 @@ struct state_file {
     uint64_t again_ms;
     uint64_t size, size_max; /* of the file; at size_max it is replaced */
     struct buffer waiting;
-    bool lacks_line; /* there was no memory for it */
+    bool lacks_line; /* a line was lost for lack of memory */
     /* The thread has these while `writes` is true. */
     bool writes, replaces;
     uv_work_t work;

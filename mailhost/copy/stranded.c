@@ -17,7 +17,7 @@ static void next_step(struct stranded *s, enum status status);
 #define FACT_TEXT    (UINT64_C(5) << 32) /* value: what both stores have read */
 #define FACT_MOVED   (UINT64_C(6) << 32) /* maybe, and no run has followed */
 #define FACT_LISTED  (UINT64_C(7) << 32) /* by Dovecot, in the step STRANDED_HOME */
-/* To these the UID of the message is added. */
+/* For the next four, the UID of the message is added to the kind. */
 #define FACT_GONE    (UINT64_C(8) << 32)
 #define FACT_DAMAGED (UINT64_C(9) << 32)  /* at home, and it is sound in the copy */
 #define FACT_SOLE    (UINT64_C(10) << 32) /* only the copy has it. value: what it has read */
@@ -176,7 +176,8 @@ static uint32_t knows(const struct stranded *s, struct bytes guid, uint64_t kind
                : 0;
 }
 
-/* The home may have damaged the message, and then have moved it. Then the sole one is the sound. */
+/* The home may have damaged the message, and then have moved it. Then the text that only the copy
+ * has is the sound one. */
 static bool has_other_text(const struct stranded *s, uint32_t uid, struct bytes guid)
 {
     uint32_t own = knows(s, guid, FACT_SOLE + uid), other = knows(s, guid, FACT_TEXT);

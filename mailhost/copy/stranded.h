@@ -28,7 +28,7 @@
 enum stranded_step {
     STRANDED_IDLE,
     STRANDED_RECORD, /* reads what the home has and had */
-    STRANDED_HOME,   /* the same from Dovecot */
+    STRANDED_HOME,   /* lists the same mailbox in Dovecot */
     STRANDED_COPY    /* looks which messages are not among these */
 };
 
@@ -41,7 +41,7 @@ struct stranded_question {
     uint32_t copy_uidnext;   /* as the record has it; for `gap` */
     bool copy_unread;        /* the copy still reads new messages of this mailbox back */
     uint64_t ordered_ms;     /* of the repair */
-    uint64_t gained_ms;      /* not `staged`, and lost at home since then: it may have moved */
+    uint64_t gained_ms;      /* mail that the home has lost since then may have moved */
     uint64_t deleted_ms;     /* not 0: what the home has deleted since then is stranded, too */
 };
 
@@ -62,7 +62,7 @@ struct stranded {
     struct uid_set uids;
     struct uid_set surplus; /* at home: the damaged messages that the work folder replaces */
     uint32_t highest_uid;   /* of all that were compared; 0: there were none */
-    uint32_t compared;      /* how many these are */
+    uint32_t compared;      /* how many were compared */
     bool unsure;            /* a message that the home may lack was left out */
     bool unreported;        /* the answer must wait until the copy has reported and read more */
     bool moved;             /* a message may have moved to where the copy lacks it */
@@ -72,7 +72,7 @@ struct stranded {
     bool gap;
 
     enum stranded_step step;
-    enum status failed; /* while the record was read */
+    enum status failed; /* an error while the facts were collected */
     struct stranded_question q;
     uint32_t recorded;   /* messages of the copy in the record, less those that it has listed */
     struct buffer known; /* facts, sorted for the last step */
