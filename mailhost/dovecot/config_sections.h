@@ -16,7 +16,7 @@
 #define CONFIG_DEPTH_MAX 8u
 #define CONFIG_LINE_MAX  1000u
 
-struct config_sections { /* zeroed memory is the beginning */
+struct config_sections { /* zeroed at first */
     char line[CONFIG_LINE_MAX + 1];
     size_t ends[CONFIG_DEPTH_MAX]; /* of the sections that are open, in `line` */
     unsigned depth;

@@ -1,4 +1,3 @@
-/* Questions as children of the helper, and what their ends mean. */
 #include "mailhost/dovecot/doveadm.h"
 
 #include <fcntl.h>
@@ -24,7 +23,7 @@ static bool says_absent(const char *line)
     return strstr(line, FAILED "Mailbox doesn't exist: ") != NULL;
 }
 
-/* Debug lines, warnings about old settings and the like. The name of a folder may look like one. */
+/* Is this a debug line or a warning? The name of a folder in an error may look like one. */
 static bool says_no_error(const char *line)
 {
     bool chat = strstr(line, ": Debug: ") != NULL || strstr(line, ": Info: ") != NULL ||
@@ -39,9 +38,9 @@ static bool ends_with(const char *line, const char *end)
     return n >= end_n && strcmp(line + n - end_n, end) == 0;
 }
 
-/* Dovecot lists it, and can never open it. It is a file beside the mailboxes (.dovecot.sieve in a
- * Maildir, notes.txt beside mbox files), or a directory whose name is that of no mailbox, such as
- * `.Old.` with the dot as separator. */
+/* Dovecot lists some entries that it can never open. Such an entry is a file beside the mailboxes
+ * (.dovecot.sieve in a Maildir, notes.txt beside mbox files), or a directory whose name is that of
+ * no mailbox, such as `.Old.` with the dot as separator. */
 static bool says_file(const char *line)
 {
     return ends_with(line, " failed: Not a directory") ||
@@ -89,7 +88,7 @@ static enum status start(struct child *c, uv_loop_t *loop, const struct feed_con
     c->harmless = c->harmless == NULL ? doveadm_harmless : c->harmless;
     c->status_explained = false;
     if (file >= 0) {
-        fcntl(file, F_ADD_SEALS, HELPER_SEALS); /* the helper looks whether it did */
+        fcntl(file, F_ADD_SEALS, HELPER_SEALS); /* the helper checks the seals */
     }
     return child_ask(c, loop, f->helper, q, file, f->pull_deadline_ms);
 }

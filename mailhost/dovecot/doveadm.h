@@ -9,8 +9,8 @@
 /* EX_NOHOST of sysexits.h: some mailbox does not exist, and nothing worse. */
 #define DOVEADM_EX_NOTFOUND 68
 
-/* user: of a question about one, else NULL. file: the users of a question about several, else -1.
- * NO_MEMORY, as child_ask(). */
+/* user: NULL unless the question is about one user. file: has the users of a question about
+ * several, or is -1. NO_MEMORY, as child_ask(). */
 enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_config *f,
                           enum doveadm_ask ask, const char *user, int file);
 /* Lists the messages of one mailbox (DOVEADM_MESSAGES). NULL: DOVEADM_REJOINING. NO_MEMORY. */
@@ -19,8 +19,8 @@ enum status doveadm_start_messages(struct child *c, uv_loop_t *loop, const struc
 /* DOVEADM_MAP_HOMES, DOVEADM_MAP_MOVES or DOVEADM_DRAIN, with its file. NO_MEMORY. */
 enum status doveadm_start_map(struct child *c, uv_loop_t *loop, const struct feed_config *f,
                               enum doveadm_ask ask, enum failover_mode mode, int file);
-/* Appends what a session must be told because of this line of `doveadm config`, if anything: KEY=0
- * with a NUL. NO_MEMORY, TOO_BIG. */
+/* If this line of `doveadm config` is an autoexpunge setting, this appends KEY=0 and a NUL for the
+ * session. NO_MEMORY, TOO_BIG. */
 enum status doveadm_setting(const char *line, struct buffer *settings);
 /* An IMAP session of this user on the child's pipes; settings as doveadm_setting made them.
  * NO_MEMORY. */
@@ -31,9 +31,10 @@ enum status doveadm_start_session(struct child *c, uv_loop_t *loop, const struct
  * complains each time and ends with EX_NOHOST. Files beside the mailboxes are listed, too, and then
  * it ends with EX_TEMPFAIL or EX_DATAERR. */
 bool doveadm_listing_whole(const struct child *c);
-/* What a child of doveadm_start() has for harmless() unless its owner has set another one. */
+/* The default harmless() of a child of doveadm_start(). */
 bool doveadm_harmless(struct child *c, const char *line);
-/* Does this line say that an entry of the listing is a file and no mailbox? Then its name. */
+/* Does this line say that an entry of the listing is a file and no mailbox? If so, out_name gets
+ * its name. */
 bool doveadm_file_name(const char *line, char *out_name, size_t size);
 /* Is this a Dovecot 2.4, which answers DOVEADM_SETTINGS and not DOVEADM_CONFIG? */
 bool doveadm_prints_sections(const struct child *c);

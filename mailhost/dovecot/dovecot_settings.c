@@ -249,7 +249,7 @@ static void close_space(struct dovecot_settings *s)
     } else if (is_copied(s)) {
         s->facts.traits |= s->space.mbox ? STORE_MBOX : 0;
         s->facts.traits |= s->space.is_virtual ? STORE_VIRTUAL_COPIED : 0;
-    } else if (!s->space.is_virtual) { /* that only shows the mail of other folders */
+    } else if (!s->space.is_virtual) { /* a virtual one only shows the mail of other folders */
         s->facts.traits |= s->space.is_private && s->space.apart ? STORE_APART : 0;
         s->facts.traits |= s->space.is_public ? STORE_PUBLIC : 0;
     }

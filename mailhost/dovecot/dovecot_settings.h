@@ -16,8 +16,8 @@ struct dovecot_settings {
     const struct setting_list *copied; /* [copy] namespaces; borrowed, may be NULL */
     struct store_facts facts;          /* STORE_RETENTION: as far as the files tell */
     struct config_sections sections;
-    bool maildir;             /* and its layout: there a dot separates folders on the disk */
-    bool mbox;                /* is the format of each namespace without one of its own */
+    bool maildir;             /* with the Maildir++ layout, where a dot separates folders */
+    bool mbox;                /* each namespace without a format of its own is mbox */
     bool inbox_format;        /* the namespace of the INBOX has a format of its own */
     bool has_inbox, has_kept; /* these namespaces exist */
     bool server_keeps;        /* doveadm-server has the options of our own file */
@@ -33,11 +33,11 @@ struct dovecot_settings {
     } space; /* the namespace at hand */
 };
 
-/* Zeroed at first. A line without its end. */
+/* s is zeroed at first. The line has no line end. */
 void dovecot_settings_take(struct dovecot_settings *s, const char *line);
 /* After the last line. */
 void dovecot_settings_end(struct dovecot_settings *s);
-/* Did doveadm have a plugin before that it lacks afterwards? Then its name. */
+/* Did doveadm have a plugin before that it lacks afterwards? If so, out_name gets its name. */
 bool dovecot_settings_lost_plugin(const struct dovecot_settings *before,
                                   const struct dovecot_settings *after,
                                   char out_name[PLUGIN_NAME_SIZE]);

@@ -82,7 +82,7 @@ static void on_deadline(uv_timer_t *t)
     fail(t->data, "Dovecot does not answer");
 }
 
-/* Somebody has said something. The time in which the owner does not listen does not count. */
+/* Restarts the deadline. The time in which the owner has paused the stream does not count. */
 static void touch(struct dsync *d)
 {
     bool moves = !streams(d) && (d->task == DSYNC_RESTORE || d->task >= DSYNC_LEND);

@@ -29,9 +29,9 @@ enum dsync_phase { /* what the run waits for */
                    DSYNC_IDLE,
                    DSYNC_AWAITS_START,
                    DSYNC_AWAITS_BOTH,   /* at home: the end of the stream, and how the run ended */
-                   DSYNC_AWAITS_STREAM, /* only its end */
+                   DSYNC_AWAITS_STREAM, /* only the end of the stream */
                    DSYNC_AWAITS_RESULT, /* at home: Dovecot has closed the stream */
-                   DSYNC_CLOSES         /* our handles; ended() follows */
+                   DSYNC_CLOSES         /* libuv closes our handles; ended() follows */
 };
 
 enum dsync_output { DSYNC_WRITES, DSYNC_FINISHES, DSYNC_FINISHED };
@@ -96,10 +96,10 @@ uint64_t dsync_take_cpu_us(struct dsync *d);
  * called. NO_MEMORY. */
 enum status dsync_write(struct dsync *d, const void *data, size_t size);
 size_t dsync_queued(const struct dsync *d);
-/* Then data() waits for dsync_resume(). Only the first bytes, right after opened(), do not. */
+/* data() does not come until dsync_resume(), except for the first bytes right after opened(). */
 void dsync_pause(struct dsync *d);
 void dsync_resume(struct dsync *d);
-/* The other end has said all. */
+/* Call this when the other end has sent everything. */
 void dsync_finish(struct dsync *d);
 /* Ends the run with DSYNC_FAILED. Dovecot gets what was written and then the end of its input, and
  * data() is called no more. ended() comes when Dovecot has closed the stream, too, or after

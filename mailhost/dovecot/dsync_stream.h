@@ -24,7 +24,7 @@
 #define DSYNC_KINDS       "HSNDBACRMFX"
 #define DSYNC_COLUMNS_MAX 64u
 
-/* The fields that somebody here needs, and their names in the greeting. */
+/* The fields that we need, and their names in the greeting. */
 #define DSYNC_FIELD_LIST(X)                     \
     X(RECEIVES, "backup_recv")                  \
     X(KEEPS, "no_backup_overwrite")             \
@@ -100,9 +100,9 @@ enum stream_state {
 
 struct dsync_stream {
     enum stream_state state;
-    struct buffer line;                                      /* began in an earlier piece */
-    bool line_whole;                                         /* and was the last item */
-    uint8_t columns_n[sizeof(DSYNC_KINDS)];                  /* 0: the greeting has no such item */
+    struct buffer line;                     /* a line that began in an earlier piece */
+    bool line_whole;                        /* `line` was handed out as the last item */
+    uint8_t columns_n[sizeof(DSYNC_KINDS)]; /* 0: the greeting has no such item */
     uint8_t columns[sizeof(DSYNC_KINDS)][DSYNC_COLUMNS_MAX]; /* enum dsync_field */
 };
 
@@ -118,7 +118,7 @@ enum status dsync_stream_take(struct dsync_stream *s, const uint8_t *data, size_
 enum status dsync_stream_write(const struct dsync_stream *s, char kind,
                                const struct bytes value[ITEM_FIELDS], struct buffer *out);
 
-/* Appends a text as values have it. TOO_BIG, NO_MEMORY. */
+/* Appends a text, escaped as a value. TOO_BIG, NO_MEMORY. */
 enum status dsync_escape(struct bytes text, struct buffer *out);
 /* The GUID of a message as an expunge has it: itself if it has 128 bits in hex, else a hash. */
 struct uuid dsync_guid128(struct bytes guid);

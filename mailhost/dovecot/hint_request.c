@@ -1,4 +1,3 @@
-/* Finds the end of the header, its Content-Length, and in the body the user. */
 #include "mailhost/dovecot/hint_request.h"
 
 #include <jansson.h>
@@ -6,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-/* Behind the empty line that ends the header; NULL when it has not come. */
+/* Returns where the body begins, or NULL if the header is not complete. */
 static const uint8_t *header_end(const uint8_t *data, size_t size)
 {
     size_t n = size < HINT_HEADER_MAX ? size : HINT_HEADER_MAX;
@@ -36,7 +35,7 @@ static enum status content_length(const char *line, size_t size, size_t *out_len
     return OK;
 }
 
-/* Every line of the header; no Content-Length: no body. */
+/* A request without Content-Length has no body. */
 static enum status body_length(const uint8_t *data, const uint8_t *end, size_t *out_length)
 {
     static const char name[] = "content-length:";

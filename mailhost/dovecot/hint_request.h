@@ -3,9 +3,9 @@
  *
  * hint_request_take() looks at the bytes that have come. OK: they begin with a whole request, and
  * its JSON names a user (`fields.user` of Dovecot's event exporter, or `user`, as other notifiers
- * have it). The owner answers a request, not a line, and calls again. A request without a user is
- * answered, too. BUSY: more bytes are needed. MALFORMED and TOO_BIG: the connection is not worth
- * keeping. A body needs a Content-Length, as exporters send it. */
+ * have it). The owner answers an HTTP request, but no single line, and calls again. A request
+ * without a user is answered, too. BUSY: more bytes are needed. MALFORMED and TOO_BIG: the
+ * connection is not worth keeping. A body needs a Content-Length, as exporters send it. */
 #ifndef MQ_MAILHOST_DOVECOT_HINT_REQUEST_H
 #define MQ_MAILHOST_DOVECOT_HINT_REQUEST_H
 
@@ -22,7 +22,7 @@ enum user_hint {
     HINT_MESSAGES, /* a client has added, moved or deleted some */
     HINT_EVENT,    /* any other event of Dovecot */
     HINT_MAIL,     /* a message was delivered */
-    HINT_TOUCH,    /* of a person */
+    HINT_TOUCH,    /* an administrator has asked for a look */
     HINT_REMOVED   /* the record has nothing of the user any more */
 };
 

@@ -1,4 +1,3 @@
-/* bind -> accept -> requests -> answers; one struct a connection, freed with its last handle. */
 #include "mailhost/dovecot/hints.h"
 
 #include <errno.h>
@@ -64,7 +63,7 @@ static void on_idle(uv_timer_t *t)
 
 /* ---- requests ---- */
 
-/* The kernel takes so few bytes at once, or the exporter does not read its answers: then the
+/* The kernel takes so few bytes at once, unless the exporter does not read its answers. Then the
  * connection is closed. */
 static void answer_one(struct hint_connection *c)
 {

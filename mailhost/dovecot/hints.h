@@ -8,9 +8,8 @@
  * Dovecot loses an event when it finds the connection closed. At HINTS_CONNECTIONS_MAX an idle
  * connection gives way to a new one.
  *
- * Anyone on this host may say by the port that a user has changed; budget.h is the limit. The
- * directory of the unix socket decides who may use it: owner and group may, and a directory with
- * the setgid bit hands its group on. */
+ * Anyone on this host can send hints to the port; budget.h limits their cost. Only the owner and
+ * the group of the unix socket may use it. A directory with the setgid bit gives it its group. */
 #ifndef MQ_MAILHOST_DOVECOT_HINTS_H
 #define MQ_MAILHOST_DOVECOT_HINTS_H
 

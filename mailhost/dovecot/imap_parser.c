@@ -1,6 +1,6 @@
-/* Responses of an IMAP server: first lines are joined over literals, then the whole response is
- * read by a cursor that is sticky: after the first byte that does not fit, every step does nothing
- * and the response is MALFORMED. */
+/* The parser first joins lines over literals. Then a cursor reads the whole response. After the
+ * first byte that does not fit, every step of the cursor does nothing, and the response is
+ * MALFORMED. */
 #include "mailhost/dovecot/imap_parser.h"
 
 #include <string.h>
@@ -201,7 +201,7 @@ static void expect(struct cursor *c, char x)
     }
 }
 
-/* Up to a space or a bracket of any kind; may be empty only when bad. */
+/* Reads up to a space or any bracket. An empty word makes the cursor bad. */
 static struct bytes word(struct cursor *c)
 {
     uint8_t *start = c->at;
@@ -287,8 +287,8 @@ static struct bytes string(struct cursor *c)
     return (struct bytes){start, (size_t)(c->at - start)};
 }
 
-/* Any value: what a later server may add. Lists are walked with a counter, not by calling
- * ourselves. */
+/* Skips any value, such as one that a later server adds. A counter tracks nested lists, so there is
+ * no recursion. */
 static void skip_value(struct cursor *c)
 {
     unsigned depth = 0;
@@ -309,7 +309,7 @@ static void skip_value(struct cursor *c)
 
 /* ---- the parts of a FETCH ---- */
 
-/* One that a client could have set, as far as we care. */
+/* Could a client have set this keyword? */
 static bool keyword_valid(struct bytes b)
 {
     for (size_t i = 0; i < b.size; i++) {
@@ -607,7 +607,7 @@ static void take_vanished(struct cursor *c, struct imap_response *r)
     struct bytes set = r->set;
     uint32_t first, last;
     enum status s = c->bad ? STATUS_MALFORMED : OK;
-    while (s == OK) { /* so that the reader of the set meets no surprise */
+    while (s == OK) { /* check the whole set now, so that its reader cannot fail */
         s = imap_set_next(&set, &first, &last);
     }
     c->bad = c->bad || s != STATUS_NOT_FOUND;
@@ -690,7 +690,7 @@ enum status imap_response_parse(uint8_t *data, size_t size, struct imap_response
     struct imap_response *r = out_r;
     memset(r, 0, sizeof(*r));
     if (next_is(&c, '+')) {
-        return OK; /* we send no literals that wait: IMAP_OTHER */
+        return OK; /* IMAP_OTHER: we send no literals that wait */
     }
     struct bytes tag = word(&c);
     expect(&c, ' ');

@@ -1,6 +1,6 @@
 /* The responses of an IMAP server, one at a time (RFC 3501, 7162). Pure: bytes in, responses out.
  *
- * imap_parser_take() eats bytes until one response is whole, and joins its lines over literals.
+ * imap_parser_take() reads bytes until one response is whole, and joins its lines over literals.
  * Then it fills a struct imap_response with views into the parser's own buffer, which are valid
  * until the next call. Quoted strings are unescaped.
  *
@@ -127,17 +127,16 @@ struct imap_parser {
 
 void imap_parser_init(struct imap_parser *p);
 void imap_parser_deinit(struct imap_parser *p);
-/* Eats up to size bytes. OK: *out_r is a whole response. BUSY: all bytes were eaten, more are
- * needed. MALFORMED, NO_MEMORY: the stream is lost. *out_used is set in every case. */
+/* Reads up to size bytes. OK: *out_r is a whole response. BUSY: all bytes are used, and it needs
+ * more. MALFORMED, NO_MEMORY: the stream is lost. *out_used is set in every case. */
 enum status imap_parser_take(struct imap_parser *p, const uint8_t *data, size_t size,
                              size_t *out_used, struct imap_response *out_r);
-/* Whole-response parser, for tests and the fuzzer: data may be changed (unescaped in place).
- * MALFORMED. */
+/* Parses one whole response. It unescapes strings in place, and so changes `data`. MALFORMED. */
 enum status imap_response_parse(uint8_t *data, size_t size, struct imap_response *out_r);
 /* Ranges of a set such as 1:3,7. OK: one more range (first <= last); NOT_FOUND at the end;
  * MALFORMED. */
 enum status imap_set_next(struct bytes *set, uint32_t *out_first, uint32_t *out_last);
-bool imap_bytes_is(struct bytes b, const char *word); /* ASCII case does not count */
+bool imap_bytes_is(struct bytes b, const char *word); /* ignores the case of ASCII letters */
 /* Adds a flag or a keyword to f, which borrows it. flag: not empty. */
 void imap_take_flag(struct imap_fetch *f, struct bytes flag);
 

@@ -1,5 +1,4 @@
-/* One user's IMAP session as a machine; see the header for the order of things. Every response goes
- * through advance(). */
+/* A state machine for one IMAP session. Every response goes through advance(). */
 #include "mailhost/dovecot/imap_pull.h"
 
 #include <stdarg.h>
@@ -163,7 +162,8 @@ static void send_find(struct imap_pull *p)
     }
 }
 
-/* If none was found, all that is left is asked for: VANISHED may have something to say. */
+/* If the search found no message, this asks for all remaining UIDs, because VANISHED may name
+ * some. */
 static void send_fetch_sizeless(struct imap_pull *p)
 {
     uint32_t first = p->sizeless_first >= p->position ? p->sizeless_first : 0;
@@ -266,7 +266,7 @@ static enum status range_append(struct imap_pull *p, uint32_t first, uint32_t la
     return OK;
 }
 
-/* Ascending and apart, whatever the server sent. */
+/* Sorts and merges the ranges, whatever the server has sent. */
 static void ranges_normalize(struct imap_pull *p)
 {
     uint32_t kept = 0;
@@ -300,7 +300,7 @@ static enum status take_vanished(struct imap_pull *p, struct bytes set)
 
 /* ---- pages ---- */
 
-/* The page that was handed out is over: its ranges go, the next one begins empty. */
+/* Drops the last page and its ranges, and begins an empty one. */
 static void page_begin(struct imap_pull *p)
 {
     uint32_t n = 0;
@@ -636,11 +636,11 @@ static enum pull_event take_vanished_line(struct imap_pull *p, struct imap_respo
 {
     if (!r->earlier) {
         p->moved = true;
-        return PULL_MORE; /* happens now: above `to` */
+        return PULL_MORE; /* it has vanished just now, so the next pull finds it */
     }
     if (p->page.messages_n > 0 || p->sequence > 0) {
         p->full_instead =
-            true; /* it must come before the messages; a page may already have passed it */
+            true; /* VANISHED must come before the messages; a page may be out already */
         p->state = PULL_DRAIN;
         return PULL_MORE;
     }

@@ -43,7 +43,7 @@
 #define PULL_RANGES_MAX        65536u /* vanished ranges of a mailbox; over it: a full comparison */
 #define PULL_MAILBOXES_MAX     10000u /* of one user */
 #define PULL_EXAMINES_MAX      4u     /* of one mailbox in one pull */
-#define PULL_SIZE_MAX          (UINT64_C(1) << 40) /* that the cluster takes */
+#define PULL_SIZE_MAX          (UINT64_C(1) << 40) /* the largest size that the cluster takes */
 
 /* Where the cluster stands with one mailbox of one store. Zeroed: it knows nothing. */
 struct pull_cursor {
@@ -98,11 +98,11 @@ struct pull_subscription { /* of LIST */
 };
 
 enum pull_event {
-    PULL_MORE,  /* all bytes eaten, nothing to report */
+    PULL_MORE,  /* all bytes are used, and there is nothing to report */
     PULL_READY, /* the session is open: name the first mailbox */
     PULL_PAGE,  /* report pull->page, then go on */
-    PULL_DONE,  /* this mailbox: result, result_text; name the next one, or kill the session */
-    PULL_FAILED /* the session: result, result_text */
+    PULL_DONE,  /* the mailbox has ended: see `result`. Name the next, or kill the session */
+    PULL_FAILED /* the session has failed: see `result` */
 };
 
 enum pull_state {
@@ -142,14 +142,14 @@ struct imap_pull {
     bool hole;         /* a full comparison missed a sequence number */
     bool page_out;     /* a page was handed out and not yet followed by input */
     bool finished;     /* that page was the last */
-    bool more;         /* of this session, not of the mailbox */
+    bool more;         /* the mailbox has more messages, for another session */
     bool full_instead; /* too many ranges: examine again for a full comparison */
     uint32_t anchor;   /* its UID; 0: there is none */
     uint32_t position; /* UIDs below it are in pages that were handed out */
     uint32_t sequence; /* of the last whole FETCH line */
     uint32_t sizeless_first, sizeless_last; /* UIDs that were read without their sizes; 0: none */
     bool fetch_failed;                      /* the session ended at a message */
-    bool sizeless_failed;                   /* although its size was not asked for */
+    bool sizeless_failed;                   /* that happened although its size was not asked for */
     struct pull_range *ranges;
     uint32_t ranges_n, ranges_capacity;
     struct pull_page page;
@@ -162,13 +162,13 @@ struct imap_pull {
 /* NO_MEMORY. */
 enum status imap_pull_init(struct imap_pull *p);
 void imap_pull_deinit(struct imap_pull *p);
-/* name as doveadm says it (UTF-8, server's separator). Only in PULL_READY or after PULL_DONE. The
- * UIDVALIDITY the listing saw ties the name to its GUID: another one ends in DONE with CONFLICT (it
- * was replaced meanwhile). MALFORMED or TOO_BIG: IMAP cannot carry this name. */
+/* Begins to read a mailbox, after PULL_READY or PULL_DONE. name: as doveadm prints it. uidvalidity:
+ * from the listing. If the mailbox has another one, it was replaced meanwhile, and ends in DONE
+ * with CONFLICT. MALFORMED or TOO_BIG: IMAP cannot carry this name. */
 enum status imap_pull_mailbox(struct imap_pull *p, const char *name, uint32_t uidvalidity,
                               const struct pull_cursor *c);
-/* Eats bytes up to the next event. After PULL_PAGE the page is valid until the next call (which may
- * be with size 0). */
+/* Reads bytes up to the next event. After PULL_PAGE the page is valid until the next call, which
+ * may have the size 0. */
 enum pull_event imap_pull_input(struct imap_pull *p, const uint8_t *data, size_t size,
                                 size_t *out_used);
 /* The stream ended: result and result_text say why. The owner never ends a session in this way; a

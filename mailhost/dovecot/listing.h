@@ -56,8 +56,8 @@ void listing_init(struct listing *l, void (*row)(void *arg, const struct listing
 void listing_deinit(struct listing *l);
 /* TOO_BIG: more than LISTING_ROWS_MAX rows. NO_MEMORY. */
 enum status listing_input(struct listing *l, const uint8_t *data, size_t size);
-/* The end of the output: a last line without its end counts as bad (the program was killed while
- * writing). */
+/* Call this at the end of the output. A last line without its end counts as bad, because the
+ * program was killed while it wrote. */
 void listing_end(struct listing *l);
 
 #endif

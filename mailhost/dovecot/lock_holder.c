@@ -1,4 +1,4 @@
-/* Small reads of /proc, each bounded; what cannot be read is not there. */
+/* Each read of /proc is bounded. A file that cannot be read counts as missing. */
 #include "mailhost/dovecot/lock_holder.h"
 
 #include <ctype.h>
@@ -14,7 +14,7 @@
 #define FOLDERS_MAX    16u
 #define ENTRIES_MAX    4096u
 #define PATH_BYTES     512u
-#define HOPS_MAX       8u /* of one who waits for one who waits */
+#define HOPS_MAX       8u /* in a chain of processes that wait for each other */
 
 /* ---- pure ---- */
 
@@ -104,7 +104,8 @@ bool lock_holder_parse_stat(const char *text, int64_t *out_group, uint64_t *out_
 
 /* ---- /proc ---- */
 
-/* Up to size - 1 bytes and a NUL; how many, 0 when it cannot be read. */
+/* Reads up to size - 1 bytes, and adds a NUL. Returns their number, or 0 if the file cannot be
+ * read. */
 static size_t read_file(const char *path, char *out, size_t size)
 {
     size_t n = 0;

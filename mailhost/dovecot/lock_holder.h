@@ -31,15 +31,15 @@ struct lock_holder {
 
 bool lock_holder_find(int64_t group, struct lock_holder *out_h);
 
-/* ---- pure, for it and for tests ---- */
+/* ---- pure parts, public for the tests ---- */
 
-struct lock_lines { /* of /proc/locks; begins with its text and zeroes */
+struct lock_lines { /* reads /proc/locks; `at` is its text, and all else is zero at first */
     const char *at;
     uint64_t number; /* of the lock that was held last, and by whom */
     int64_t holder;
 };
-/* The next line that waits: who, and for whom. false: no more. Pids out of our sight (0, -1) are
- * left out. */
+/* Finds the next process that waits, and the holder of its lock. false: there are no more. It skips
+ * pids that we cannot see (0, -1). */
 bool lock_holder_next(struct lock_lines *l, int64_t *out_waiter, int64_t *out_holder);
 /* "pid:host" of a lock file; false when it is none. */
 bool lock_holder_parse_file(const char *text, int64_t *out_pid,

@@ -9,7 +9,7 @@
 #define MESSAGE_GUID_MAX 64u  /* storage/record.h */
 
 struct message_list {
-    /* OK, or the list has failed. */
+    /* Any other status than OK makes the listing fail. */
     enum status (*message)(struct message_list *l, uint32_t uid, struct bytes guid);
     void (*done)(struct message_list *l, enum status status);
     void *arg;

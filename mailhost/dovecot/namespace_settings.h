@@ -23,7 +23,7 @@ struct namespace_setting {
     bool is_public, has_mail, is_alias, is_hidden, is_virtual;
 };
 
-struct namespace_settings { /* zeroed memory is empty */
+struct namespace_settings { /* zeroed at first */
     struct namespace_setting items[NAMESPACES_MAX];
     uint32_t n;
 };

@@ -1,4 +1,3 @@
-/* Prefixes in a small array, the longest that fits wins. */
 #include "mailhost/dovecot/namespaces.h"
 
 #include <string.h>

@@ -1,4 +1,3 @@
-/* One function for each part of the file. */
 #include "mailhost/dovecot/own_file.h"
 
 #include <string.h>
@@ -149,7 +148,7 @@ struct routing {
     struct sentence *s;
     const struct feed_config *config;
     uint32_t version;
-    const char *protocol; /* at hand */
+    const char *protocol; /* the one whose section is being written */
 };
 
 /* Dovecot knows only * and ? in a pattern. */

@@ -19,9 +19,9 @@ struct route_settings { /* zeroed at first */
         bool ours_first;
     } protocols[ROUTE_PROTOCOLS];
     bool no_tls, asks_for_certificates;
-    bool login_limits;                        /* somebody has changed those of imap-login */
-    bool static_userdb;                       /* it asks the passdbs whether a user exists */
-    char mechanism[NAME_MAX_BYTES + 1];       /* one that gives a proxy no password */
+    bool login_limits;                  /* the administrator has changed the limits of imap-login */
+    bool static_userdb;                 /* such a userdb asks the passdbs whether a user exists */
+    char mechanism[NAME_MAX_BYTES + 1]; /* one that gives a proxy no password */
     char deliveries_max[NAME_MAX_BYTES + 1];  /* empty: the default */
     char group[NAME_MAX_BYTES + 1];           /* default_internal_group; empty: the default */
     char listen[CONFIG_LINE_MAX + 1];         /* empty: the default */
@@ -29,7 +29,7 @@ struct route_settings { /* zeroed at first */
     struct {
         bool at_port;
         char addresses[CONFIG_LINE_MAX + 1];
-    } listener; /* at hand */
+    } listener; /* the section that is being read */
 };
 
 /* path: a result of config_sections_take(), or the path of a section without a name. */

@@ -30,7 +30,7 @@ struct guard {
     int feed; /* -1: none is connected */
     bool armed, synced, with_postfix;
     uint64_t until_ms;
-    uint64_t stop_ms; /* 0: nobody wants its end */
+    uint64_t stop_ms; /* after a signal: when it ends at the latest; else 0 */
     enum { GUARD_SERVES, GUARD_KILLS, GUARD_FENCED } phase;
 };
 
@@ -338,7 +338,7 @@ static void on_signal(int number)
     signalled = 1;
 }
 
-/* Nothing would stop the mail server later. */
+/* The guard is about to end, and nothing would stop the mail server later. */
 static void fence_for_good(struct guard *g)
 {
     (void)write_time(g->o, "lease", 0);

@@ -9,7 +9,7 @@
  *
  *   STATE/armed    exists while it is armed; synced
  *   STATE/postfix  exists while the fence is for Postfix, too (docs/design/shadows.md); synced
- *   RUN/syncing    exists until that is so
+ *   RUN/syncing    exists until a change of STATE/armed is synced
  *   RUN/lease      the end of the lease
  *   RUN/forced     the end of `mailguard serve`
  *   RUN/stopped    exists when the mail server must be started with the next lease. Postfix has
@@ -25,7 +25,7 @@
 #define GUARD_STATE_DIRECTORY "/var/lib/mailguard"
 #define GUARD_TICK_MS         100u
 #define GUARD_IDLE_MS         500u  /* instead, while it is not armed */
-#define GUARD_STOP_MS         8000u /* so long a guard that must end waits to be disarmed */
+#define GUARD_STOP_MS         8000u /* a guard that must end waits so long to be disarmed */
 
 enum guard_server { GUARD_DOVECOT, GUARD_POSTFIX, GUARD_SERVERS };
 
@@ -43,7 +43,7 @@ struct guard_options {       /* all borrowed */
 enum status guard_run(const struct guard_options *o, struct error *e);
 /* May the mail server start now? If not, the guard starts it with the next lease. */
 bool guard_check(const struct guard_options *o, enum guard_server server);
-/* The host serves without a lease for so long; 0 ends that. The status of an errno. */
+/* The host serves without a lease for so long; 0 ends that. Fails with the status of an errno. */
 enum status guard_force(const struct guard_options *o, uint64_t for_ms, struct error *e);
 
 #endif

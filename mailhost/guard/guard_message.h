@@ -10,7 +10,7 @@
 
 /* An upgrade replaces the two programs one after the other. So only append. */
 enum guard_word {
-    GUARD_KEEP, /* armed or not, as it is */
+    GUARD_KEEP, /* the guard stays armed or unarmed */
     GUARD_DISARM,
     GUARD_ARM,
     GUARD_REFUSE /* as ARM, and `mailguard serve` ends: the partner takes the users */
@@ -34,7 +34,7 @@ enum guard_trait {
 struct guard_report {
     uint64_t traits; /* bits of enum guard_trait */
     uint64_t number;
-    uint64_t forced_ms; /* so long `mailguard serve` still holds */
+    uint64_t forced_ms; /* `mailguard serve` holds for so much longer */
 };
 
 #endif

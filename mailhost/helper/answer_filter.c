@@ -1,4 +1,3 @@
-/* The two lists of names, and the two ways in which doveadm prints settings. */
 #include "mailhost/helper/answer_filter.h"
 
 #include <stdlib.h>

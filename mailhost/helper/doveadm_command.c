@@ -1,4 +1,3 @@
-/* A table of questions, and the options that keep a look at mail from changing it. */
 #include "mailhost/helper/doveadm_command.h"
 
 #include <stdlib.h>
@@ -42,9 +41,9 @@ bool doveadm_expunges(const char *name, size_t n)
     return false;
 }
 
-/* Dovecot ignores a setting that it does not know; each is for one version. Debug lines show
- * fields of the userdb, which may be keys. The last two let a session read folders to which an ACL
- * gives their owner no rights: their mail is copied, too. */
+/* These options keep a look at mail from changing it. Dovecot ignores those of another version.
+ * Debug lines show fields of the userdb, which may be keys. The last two let a session read folders
+ * to which an ACL gives their owner no rights: their mail is copied, too. */
 static const char *const leave_alone[] = {
     "mail_debug=no",
     "auth_debug=no",
@@ -203,7 +202,7 @@ const char **doveadm_command(const struct feed_config *f, const struct doveadm_q
                                                       : *word;
     }
     if (session) {
-        n += add_leave_alone(argv + n); /* doveadm does not hand its own on */
+        n += add_leave_alone(argv + n); /* doveadm does not pass its own options on to imap */
     }
     for (size_t at = 0; at < size; at += strlen(argv[n - 1]) + 1) {
         argv[n++] = "-o";

@@ -37,7 +37,7 @@ enum doveadm_ask {
     DOVEADM_SESSION,    /* an IMAP session of a user; the file has its settings, each with a NUL */
     DOVEADM_MESSAGES,   /* UID and GUID of each message in `mailbox` of a user */
     DOVEADM_REJOINING,  /* the same for WORK_REJOIN */
-    DOVEADM_SETTINGS,   /* those that somebody has changed, of all parts of Dovecot */
+    DOVEADM_SETTINGS,   /* the settings that somebody has changed, of all parts of Dovecot */
     DOVEADM_PATH,       /* where the messages of a user's INBOX are, not its index */
     DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
     DOVEADM_KEPT,       /* no command line: a line if doveadm-server keeps mail of `user` */

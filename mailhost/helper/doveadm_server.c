@@ -1,4 +1,4 @@
-/* Each step waits for Dovecot, and for the end of the feed. */
+/* Each step that waits for Dovecot also notices the end of the feed. */
 #include "mailhost/helper/doveadm_server.h"
 
 #include <errno.h>
@@ -21,8 +21,8 @@
 #define CONNECT_S       30 /* while Dovecot's queue of new connections is full */
 #define COMMAND_MAX     (DSYNC_STATE_MAX + 16384u)
 #define SPAWN_WORDS_MAX 16u
-#define ERROR_HEAD      48u /* bytes that a screen shows of a long error: the folder, */
-#define ERROR_TAIL      72u /* and the file with the reason */
+#define ERROR_HEAD      48u /* bytes of a long error that stay: its start names the folder */
+#define ERROR_TAIL      72u /* its end names the file and the reason */
 #define HELLO           "VERSION\tdoveadm-server\t1\t0\n" /* minor 0: nothing is multiplexed */
 
 /* Inside a word Dovecot writes these bytes as \001 and a letter. */
@@ -66,7 +66,7 @@ static bool read_answer(struct doveadm_server *s, int fd, size_t size)
     return n > 0;
 }
 
-/* A line after which Dovecot waits for us. */
+/* Reads a line after which Dovecot waits for us. */
 static bool read_line(struct doveadm_server *s, int fd)
 {
     s->answer_n = 0;

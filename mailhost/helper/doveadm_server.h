@@ -16,7 +16,8 @@
 
 #define ANSWER_MAX (4u * 1024u * 1024u)
 
-/* A younger connection has Dovecot's present settings. And an idle one gives its process back. */
+/* A connection is replaced after this time. So it has Dovecot's present settings, and an idle one
+ * gives its process back. */
 #define SERVER_CONNECTION_MS 60000
 /* Each command leaves a signal handler behind in doveadm-server 2.3, and makes all later commands
  * of that process slower. Dovecot counts only connections before it replaces a process. */
@@ -26,8 +27,8 @@ struct doveadm_server {
     /* Set by the owner; borrowed. */
     const struct feed_config *config;
     const char *user;                        /* of the next commands */
-    int feed;                                /* a socket that may close while we wait for Dovecot */
-    void (*leave)(struct doveadm_server *s); /* then this ends the process */
+    int feed;                                /* a socket; it may close while we wait for Dovecot */
+    void (*leave)(struct doveadm_server *s); /* ends the process when `feed` has closed */
 
     int fd; /* -1: not connected */
     /* A task must not skip a step because Dovecot was away for a moment. So after a lost connection
@@ -52,7 +53,8 @@ struct doveadm_account { /* as which Dovecot opens the mail of a user */
 
 /* Sends a command, and reads its answer. words: ends with NULL. */
 bool doveadm_server_run(struct doveadm_server *s, const char *const *words);
-/* The same for an answer of any size. take() gets its values in pieces, still escaped. */
+/* Like doveadm_server_run(), for an answer of any size. take() gets the values in pieces, still
+ * escaped. */
 bool doveadm_server_stream(struct doveadm_server *s, const char *const *words,
                            void (*take)(void *arg, const char *data, size_t size), void *arg);
 /* Runs the program doveadm instead, which keeps no deleted mail and prints its errors. `out` gets
@@ -61,7 +63,7 @@ bool doveadm_server_spawn(struct doveadm_server *s, const char *const *words, in
                           size_t size);
 /* The next value of the answer; valid until the next command. NULL: there is none. */
 const char *doveadm_server_value(struct doveadm_server *s);
-/* The same for any answer, which it changes. at: 0 at first. */
+/* Returns the next value of any answer, and unescapes it in place. *at is 0 at first. */
 const char *doveadm_value(char *answer, size_t size, size_t *at);
 /* Does this Dovecot have the namespace KEPT_PREFIX, in [copy] kept_directory? Asks as `user`. */
 bool doveadm_server_keeps(struct doveadm_server *s);
@@ -84,7 +86,7 @@ bool doveadm_server_send(struct doveadm_server *s, const char *const *words);
 bool doveadm_server_receive(struct doveadm_server *s);
 /* Reads only as many bytes as `text` has. false: Dovecot has answered something else. */
 bool doveadm_server_expect(struct doveadm_server *s, const char *text);
-/* Takes the part of the server on this connection, until the client has named its command. */
+/* Acts as a doveadm-server on this connection, until the client has named its command. */
 bool doveadm_server_imitate(struct doveadm_server *s, int fd);
 /* Returns which of the two can be read, or has ended; -1: neither within `ms` (-1: no limit). */
 int doveadm_server_wait(struct doveadm_server *s, int one, int other, int ms);

@@ -1,4 +1,4 @@
-/* One order after the other. work() sends the last word of each. */
+/* The worker carries out one order after the other. work() sends the last answer to each. */
 #include "mailhost/helper/dsync_worker.h"
 
 #include <errno.h>
@@ -50,8 +50,8 @@ static void close_door(struct worker *w)
     }
 }
 
-/* In Dovecot's own directory: whatever confines Dovecot, it can connect there. The socket
- * has mode 0700, and belongs to the user of doveadm-server. */
+/* The socket is in Dovecot's own directory, so that a confined Dovecot can connect to it. The
+ * socket has mode 0700, and belongs to the user of doveadm-server. */
 static bool open_door(struct worker *w)
 {
     char *path = w->door.sun_path;
@@ -143,7 +143,7 @@ static bool run_home(struct worker *w, const struct dsync_order *o, const char *
     return run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", state, full));
 }
 
-/* One whole mailbox, which comes home unless the task is DSYNC_PUSH. */
+/* Copies one whole mailbox. It comes to the home, unless the task is DSYNC_PUSH. */
 static bool run_mailbox(struct doveadm_server *s, const struct dsync_order *o)
 {
     char guid[UUID_TEXT_SIZE];
@@ -383,7 +383,7 @@ static void work(struct worker *w)
             ? carry_out(w, &order.o, order.text)
             : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
     bool looks = order.o.task >= DSYNC_LIST && order.o.task <= DSYNC_UIDS;
-    if (!done && s->logged && !looks) { /* a look that fails is made again in the slow way */
+    if (!done && s->logged && !looks) { /* the feed repeats a failed look in the slow way */
         (void)doveadm_server_log_is_clean(s);
     }
     if (!done) {

@@ -1,8 +1,8 @@
-/* A worker is a process of the helper (helper.h) that speaks to Dovecot's socket doveadm-server.
- * Whoever is connected there may run any command of doveadm. So only the worker writes commands.
- * The feed gets connections on which Dovecot takes none.
+/* A worker is a process of the helper (helper.h) that speaks to Dovecot's socket doveadm-server. A
+ * client of that socket may run any command of doveadm. So only the worker writes commands. The
+ * feed gets connections on which Dovecot takes none.
  *
- *   feed:    sends an order: a user, and whether this store is his home or his copy
+ *   feed:    sends an order: a user, and whether this store is the user's home or copy
  *   worker:  writes the command, and passes dsync's stream to the feed (DSYNC_RUNS)
  *   feed:    joins the stream with that of the other store
  *   worker:  at home, tells how the run ended, and the state for the next one
@@ -18,7 +18,7 @@
  * The worker also moves mail inside its store, when a copy or a home is repaired (work_folder.h).
  *
  * The worker has no deadlines: the feed closes its socket when it has waited long enough, and then
- * the worker ends. So it does when the feed ends. */
+ * the worker ends. It also ends when the feed ends. */
 #ifndef MQ_MAILHOST_HELPER_DSYNC_WORKER_H
 #define MQ_MAILHOST_HELPER_DSYNC_WORKER_H
 

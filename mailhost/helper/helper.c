@@ -1,4 +1,4 @@
-/* One process for each child, so that each can simply wait for its own. */
+/* Each child has a keeper process of its own, which simply waits for it. */
 #include "mailhost/helper/helper.h"
 
 #include <errno.h>
@@ -153,7 +153,7 @@ static void run_child(const struct order *o, const struct feed_config *config,
     sigset_t none;
     bool session = o->q.ask == DOVEADM_SESSION;
     setsid();                            /* a group of its own */
-    bool held = hold_lifeline(lifeline); /* before its numbers are given to others */
+    bool held = hold_lifeline(lifeline); /* before dup2() reuses its numbers */
     for (int i = 0; i < 3; i++) {
         dup2(o->fds[FD_IN + i], i);
     }
@@ -181,7 +181,7 @@ static void run_child(const struct order *o, const struct feed_config *config,
 
 static void on_child(int signal)
 {
-    (void)signal; /* it ends ppoll */
+    (void)signal; /* the signal only interrupts ppoll() */
 }
 
 static void say(const struct order *o, struct helper_word word)
@@ -213,7 +213,8 @@ static void wait_for_rest(pid_t pid)
     }
 }
 
-/* Until the child has ended. A session is killed, never asked to end: Dovecot would expunge. */
+/* Passes on the feed's signals until the child has ended. A session always gets SIGKILL, because
+ * Dovecot would expunge at an orderly end. */
 static void wait_for_child(const struct order *o, pid_t pid)
 {
     struct pollfd feed = {.fd = o->fds[FD_FEED], .events = POLLIN};
@@ -243,7 +244,8 @@ static void wait_for_child(const struct order *o, pid_t pid)
     say(o, word);
 }
 
-/* The feed may not enter homes, so the helper looks. A user without mail has no directory yet. */
+/* The feed may not enter home directories, so the helper measures the disk. A user without mail has
+ * no directory yet, so this goes up to a parent. */
 static struct statvfs find_disk(char *path)
 {
     struct statvfs v;
@@ -452,8 +454,8 @@ void helper_serve(int socket, const struct feed_config *config)
         }
         expire_if_due(&children, feed, config);
     }
-    /* The others end, too, because the feed has. When we are gone, systemd kills what is left, and
-     * a worker could not remove its socket. */
+    /* The children end, too, because the feed has ended. The helper waits for them. Otherwise
+     * systemd would kill them, and a worker could not remove its socket. */
     while (waitpid(-1, NULL, 0) > 0) {
     }
 }

@@ -45,7 +45,7 @@ union helper_control { /* aligned for the kernel */
 struct helper_word { /* from the keeper */
     int32_t pid;     /* the child runs; 0: it has ended, and this is the last word */
     int32_t status;  /* as waitpid says it */
-    uint64_t cpu_us; /* that the child took, and those it waited for */
+    uint64_t cpu_us; /* of the child, and of the processes that it waited for */
 };
 
 /* Starts a helper with the rights of this process. Returns the socket to it, or -1 and errno. */

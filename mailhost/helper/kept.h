@@ -10,7 +10,7 @@
  *       mail/.GUID-damaged/                those that it took from a home
  *
  * A deletion is a move into this namespace. So it fails where the namespace does not work, and
- * destroys nothing. Dovecot's plugin lazy_expunge is a second net: it catches whatever else an
+ * destroys nothing. Dovecot's plugin lazy_expunge is a second safeguard: it keeps whatever else an
  * order of the feed or a stream of the other store expunges. Its folders there have other names.
  *
  * The helper destroys kept mail of users only in kept_expire(). It goes by root's configuration
@@ -33,8 +33,8 @@
 bool kept_prepare(struct doveadm_server *s, int *out_directory);
 /* DSYNC_PRUNE and DSYNC_PRUNE_FOLDER. The name of o->mailbox is as the record has it. */
 bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
-/* The same for messages that a repair has replaced. It destroys those that Dovecot cannot read,
- * because Dovecot cannot keep them either. The mailbox is `source`, with its name on this host. */
+/* Keeps messages that a repair has replaced. It destroys those that Dovecot cannot read, because
+ * Dovecot cannot keep them either. The mailbox is `source`, with its name on this host. */
 bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
 /* The name that this mailbox of s->user had when it last lost a message. false: it is not known. */
 bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,

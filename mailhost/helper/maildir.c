@@ -39,7 +39,7 @@ static bool have_one_owner(const int fds[DIRECTORIES])
     return true;
 }
 
-/* Afterwards one rename moves all messages. */
+/* Moves the messages of new/ into cur/, so that one rename can move all of them. */
 static bool gather_in_cur(const int fds[DIRECTORIES])
 {
     const struct dirent *e;

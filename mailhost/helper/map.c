@@ -74,7 +74,7 @@ struct text {
     size_t size;
 };
 
-/* Takes the text. The helper of a feed that was killed may still write, so there is a lock. */
+/* Frees the text. The helper of a feed that was killed may still write, so there is a lock. */
 static enum status put(const struct feed_config *c, const char *name, struct text *t,
                        struct error *e)
 {
@@ -251,7 +251,7 @@ enum status map_create(const struct feed_config *c, gid_t group, struct error *e
 void map_remove(const struct feed_config *c)
 {
     char path[PATH_MAX];
-    if (unlink(path_of(c, MAP_ROUTES, path)) == 0) { /* else it may be another one's directory */
+    if (unlink(path_of(c, MAP_ROUTES, path)) == 0) { /* else the directory may not be ours */
         unlink(path_of(c, MAP_HOMES, path));
         unlink(path_of(c, MAP_MOVES, path));
         unlink(path_of(c, "new", path));

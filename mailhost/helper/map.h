@@ -47,7 +47,8 @@ const struct route_host *map_forged_host(const struct feed_config *c, const char
  * user who can have no line is left out. IO. */
 enum status map_write_users(const struct feed_config *c, const char *file, FILE *pairs,
                             struct error *e);
-/* The same for MAP_ROUTES. own: the store of this host. INVALID: it is not in [routing] hosts. */
+/* Like map_write_users(), for MAP_ROUTES. own: the store of this host. INVALID: it is not in
+ * [routing] hosts. */
 enum status map_write_routes(const struct feed_config *c, const char *own, enum failover_mode mode,
                              struct error *e);
 /* The mode in MAP_ROUTES. MODE_UNKNOWN: there is no such file. */

@@ -1,4 +1,3 @@
-/* One function for each step of the header. */
 #include "mailhost/helper/probe_message.h"
 
 #include <errno.h>
@@ -134,7 +133,7 @@ static bool find_kept(struct doveadm_server *s, const struct note *n, char out[M
 static bool tidy(struct doveadm_server *s, const struct note *n)
 {
     char name[MAILBOX_NAME_MAX];
-    doveadm_server_disconnect(s); /* after a failure */
+    doveadm_server_disconnect(s); /* a failure may have left it `lost` */
     s->user = n->user;
     if (n->guid[0] != '\0' && find_kept(s, n, name) &&
         RUN(s, "expunge", "mailbox", name, "guid", n->guid) && strstr(name, WORK_MESSAGE) != NULL) {

@@ -1,5 +1,5 @@
-/* Each task returns a descriptor, NOTHING, or -1 with errno. The worker stands in the queue
- * directory, because the path of a socket must be short. */
+/* Each task returns a descriptor, NOTHING, or -1 with errno. The queue directory is the worker's
+ * working directory, because the path of a socket must be short. */
 #include "mailhost/helper/queue_door.h"
 
 #include <dirent.h>
@@ -18,7 +18,7 @@
 
 #define NOTHING      (-2)
 #define HASH_LEVELS  5u /* hash_queue_depth; a long ID has no more digits for it */
-#define OF_MESSAGES  4u /* of the queues; the others have notes about them */
+#define OF_MESSAGES  4u /* so many of `queues` have messages; the others have notes */
 #define AS_DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 
 static const char *const queues[] = {"incoming", "active", "deferred", "hold",

@@ -21,8 +21,8 @@ enum door_task {
     /* Passes a file with a line for each complete message: H if it is on hold, or else W, and its
      * ID. ENOTSOCK: DOOR_MILTER is gone. */
     DOOR_LIST,
-    DOOR_REMOVE, /* the message. It is no failure if there is none */
-    DOOR_SYNC    /* the removals */
+    DOOR_REMOVE, /* removes the message. It is no failure if there is none */
+    DOOR_SYNC    /* syncs the removals */
 };
 
 struct door_order {

@@ -28,8 +28,8 @@ struct reading {
  * reason than a message. */
 bool reader_read(struct doveadm_server *s, const struct uuid *mailbox, const char *uids,
                  struct reading *out);
-/* Reads them, expunges those that cannot be read, and adds their number to *dropped. No net keeps
- * these messages. */
+/* Reads the messages, expunges those that cannot be read, and adds their number to *dropped. These
+ * messages are not kept. */
 bool reader_drop_unreadable(struct doveadm_server *s, const struct uuid *mailbox, const char *uids,
                             uint64_t *dropped);
 /* Pure. */

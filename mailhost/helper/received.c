@@ -24,7 +24,7 @@ struct scan {
     char word[64];
     size_t word_n;
     bool escaped, in_header, after_id;
-    bool counts, of_replay; /* the next ID of this message; the line at hand */
+    bool counts, of_replay; /* counts: the next ID does. of_replay: this line is a replay's */
 };
 
 static int compare(const void *a, const void *b)
@@ -63,7 +63,7 @@ static void take_word(struct scan *s)
             w->found = true;
         }
         if (w != NULL && s->uids != NULL) {
-            (void)uid_set_add(s->uids, s->uid); /* it is a part of a set that did fit */
+            (void)uid_set_add(s->uids, s->uid); /* it fits, because the whole set did */
         }
         s->counts = s->of_replay && w == NULL;
         s->of_replay = false;

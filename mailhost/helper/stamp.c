@@ -18,7 +18,7 @@
 #define LOG          "dovecot.index.log"
 #define LIST_LOG     "dovecot.list.index.log"
 #define ANY_FOLDER   WORK_FOLDER "stamp" /* it never exists */
-#define ASK_AGAIN_MS 600000u             /* after it has named none */
+#define ASK_AGAIN_MS 600000u             /* after Dovecot has named no path */
 
 enum { TOP_OF_MAIL, TOP_OF_INDEXES, TOPS };
 
@@ -31,7 +31,7 @@ struct place {
     const char *user; /* the key */
     struct top tops[TOPS];
     uint64_t asked_ms;
-    uint64_t walked;  /* struct hashes.tree for which the paths are all; 0: they may not be */
+    uint64_t walked;  /* hashes.tree when `paths` was complete; 0: it may not be */
     uint64_t entries; /* a hash of all that the walk has seen */
     uint32_t logs;
 };

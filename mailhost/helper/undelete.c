@@ -139,7 +139,8 @@ static int compare_places(const void *a, const void *b)
     return order != 0 ? order : compare_numbers(x->uid, y->uid);
 }
 
-/* Within one second the older mailbox counts as the first. Its GUID has the time of its birth. */
+/* Within one second the older mailbox counts as the first. Its GUID has the time of its
+ * creation. */
 static int compare_losses(const void *a, const void *b)
 {
     const struct message *x = a, *y = b;

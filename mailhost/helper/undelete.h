@@ -26,7 +26,7 @@ bool undelete_lend(struct doveadm_server *s, const struct dsync_order *o, struct
 /* The folder is found by its GUID or else by its name. It is made if it is gone. */
 bool undelete_keep(struct doveadm_server *s, const struct dsync_order *o,
                    const struct dsync_mailbox *folder);
-/* Both steps, for all that the home has kept while it was a copy. */
+/* Does both steps, for all mail that the home has kept while it was a copy. */
 bool undelete_here(struct doveadm_server *s, const struct dsync_order *o);
 
 #endif

@@ -165,7 +165,8 @@ void work_folder_remove_refills(struct doveadm_server *s, const struct dsync_ord
     }
 }
 
-/* A work folder gets another GUID if somebody opens it while Dovecot makes it. It may exist. */
+/* A work folder gets another GUID if somebody opens it while Dovecot makes it. So this checks the
+ * GUID afterwards. The folder may exist already. */
 static bool create_with_guid(struct doveadm_server *s, const struct uuid *guid, const char *name)
 {
     (void)RUN(s, "mailbox create", "-g", hex(guid).text, "--", name);
@@ -335,7 +336,7 @@ bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, con
         !RUN(s, "mailbox update", "--uid-validity", "1", "INBOX")) {
         return false;
     }
-    /* The GUID changes first. With another one, a crash would leave a folder that is new mail. */
+    /* The GUID changes first. Otherwise a crash could leave a folder that looks like new mail. */
     return RUN(s, "mailbox update", "--mailbox-guid", hex(&m->guid).text, "--", staged.text) &&
            replace(s, o, staged.text, name.text);
 }

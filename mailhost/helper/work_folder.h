@@ -22,17 +22,17 @@ struct folder_name {
 struct folder_name work_folder_name(const struct dsync_order *o, const char *folder);
 /* A `folder` for this store alone. Two hosts with one storage may try their probes at one time. */
 struct folder_name work_folder_own(const struct folder_names *names, const char *folder);
-/* With its messages. It need not exist. */
+/* Removes the work folder with its messages. It need not exist. */
 void work_folder_remove(struct doveadm_server *s, const struct dsync_order *o, const char *folder);
-/* The same for the WORK_REFILL of each namespace. */
+/* Removes WORK_REFILL in each namespace. */
 void work_folder_remove_refills(struct doveadm_server *s, const struct dsync_order *o);
 /* The name of the user's mailbox with this GUID; empty: there is none. */
 bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct folder_name *out);
 bool work_folder_probe(struct doveadm_server *s, const struct dsync_order *o);
 /* The folder gives new messages at least the numbers of o->mailbox. */
 bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, const char *name);
-/* In each namespace of the user (uidvalidity.h). A failure is only logged: a user must not stay
- * without mail for it. */
+/* Restarts the counter in each namespace of the user (uidvalidity.h). A failure is only logged,
+ * because a user must not stay without mail for it. */
 void work_folder_restart_uidvalidity(struct doveadm_server *s, const struct dsync_order *o);
 
 /* At the copy: copies messages of the mailbox into a new WORK_REJOIN. */

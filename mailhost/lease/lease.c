@@ -160,7 +160,8 @@ static void ask_quorum(struct lease *l, uint64_t now_ms)
     (void)call_start(&l->call, l->homes->uplink, &admin.base);
 }
 
-/* The leader waits for some words of this host, and users wait for the leader. */
+/* The feed asks more often while the leader waits for news from this host, because users wait for
+ * the leader. */
 static uint64_t pause_ms(const struct lease *l)
 {
     uint64_t silent_ms = l->ticked_ms - l->partner_ms;
@@ -224,7 +225,8 @@ void lease_tick(struct lease *l)
     if (!guard_has(l, GUARD_FENCES)) {
         l->sick_ms = l->host.sick ? l->sick_ms + now_ms - l->ticked_ms : 0;
     }
-    /* When a fault of both sites ends, the host that notices it first must not take the other. */
+    /* When a fault of both sites ends, the host that recovers first must not take the other's
+     * users. */
     if (l->sick_ms >= LEASE_RECOVERY_MS) {
         l->recovered_ms = now_ms + LEASE_RECOVERY_MS;
     }

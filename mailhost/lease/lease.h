@@ -17,11 +17,11 @@
 #define LEASE_HURRY_MS       200u   /* between two questions, while the stage is about to change */
 #define LEASE_REST_MS        10000u /* instead, in the mode `manual` */
 #define LEASE_UNANSWERED_MAX 4u     /* seconds; a guard that is silent longer is not trusted */
-#define LEASE_OUTSIDE_MS     3000u  /* so long after its end a Dovecot may seem to answer */
-#define LEASE_RECOVERY_MS    15000u /* after a sickness as long, this host takes no users */
+#define LEASE_OUTSIDE_MS     3000u  /* a Dovecot that has ended may seem to answer for so long */
+#define LEASE_RECOVERY_MS    15000u /* after a sickness of this length, it takes no users as long */
 #define LEASE_STOP_MS        5000u
 
-/* How the rest of the feed is. */
+/* The health of the rest of the feed. */
 struct lease_host {
     bool routes;         /* it has passed its trial, and each user has a route */
     bool denies;         /* its map can keep a user out */
@@ -47,11 +47,11 @@ struct lease {
     uint64_t asked_ms, promise_ms, ordered_ms, ticked_ms;
     uint64_t heard_ms, partner_ms; /* the last grant of anybody; the partner's last question */
     uint64_t stop_ms;              /* 0: the feed runs */
-    uint64_t sick_ms;              /* how long, without the time behind the fence */
-    uint64_t recovered_ms;         /* see LEASE_RECOVERY_MS */
-    uint64_t unseen_ms; /* loop time since when the guard sees no Dovecot; 0: it sees one */
-    bool outside;       /* a Dovecot has answered meanwhile, which would outlive the fence */
-    int guard;          /* -1: not connected */
+    uint64_t sick_ms; /* how long the host has been sick, without the time when it was fenced */
+    uint64_t recovered_ms; /* see LEASE_RECOVERY_MS */
+    uint64_t unseen_ms;    /* loop time since which the guard sees no Dovecot; 0: it sees one */
+    bool outside;          /* a Dovecot has answered meanwhile, which would outlive the fence */
+    int guard;             /* -1: not connected */
     unsigned unanswered;
     struct guard_report report;
 };

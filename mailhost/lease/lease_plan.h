@@ -6,7 +6,7 @@
 #include "mailhost/guard/guard_message.h"
 #include "proto/pair.h"
 
-/* Zero at first, but for `place`, which comes from the disk. */
+/* All is zero at first, except `place`, which comes from the disk. */
 struct lease_state {
     struct pair_place place; /* the last answer of the quorum */
     uint64_t seen_ms;        /* when this process first got an answer with its number; 0: never */
@@ -14,13 +14,13 @@ struct lease_state {
     uint64_t quorum_from_ms, quorum_until_ms; /* the quorum has granted it without a gap */
 };
 
-/* The answer to the only question under way, which was asked at asked_ms. Returns true if the place
- * has changed, and must go to the disk. */
+/* Takes the answer to the only question under way, which was asked at asked_ms. Returns true if the
+ * place has changed, and must go to the disk. */
 bool lease_plan_answered(struct lease_state *s, const struct pair_place *place, uint64_t asked_ms,
                          uint64_t now_ms);
 /* May this host promise the store that it leaves its users alone for HOST_LEASE_MS? */
 bool lease_plan_promises(const struct lease_state *s, const char *to);
-/* The store has promised that, to a question of asked_ms. */
+/* The store `by` has given its promise, in answer to a question of asked_ms. */
 void lease_plan_promised(struct lease_state *s, const char *by, uint64_t asked_ms);
 struct guard_order lease_plan_order(const struct lease_state *s);
 

@@ -1,7 +1,6 @@
-/* Processor time turned into time to wait; see the header. */
 #include "mailhost/mailbox/budget.h"
 
-/* How long a share of one processor takes to give so much. */
+/* Returns how long it takes to earn so much processor time at this share. */
 static uint64_t repay_ms(uint64_t cpu_us, uint64_t percent)
 {
     return cpu_us / 10 / percent;

@@ -2,7 +2,7 @@
  *
  * One setting, `[dovecot] sweep_cpu`, is the limit for all programs that the feed starts, whoever
  * asks for them. A change that is found costs nothing here: there are only as many as there is
- * mail. So a busy host stays current, and somebody who sends hints for fun is slowed down.
+ * mail. So a busy host stays current, and false hints are slowed down.
  *
  *   - A look at users that hints named, and a visit, charge the part that found nothing.
  *   - Half of the limit repays the charges. The next look waits until they are repaid, and takes
@@ -19,7 +19,7 @@
 
 struct budget {
     uint64_t percent;      /* of one processor */
-    uint64_t repaid_at_ms; /* all charges up to now */
+    uint64_t repaid_at_ms; /* when all charges up to now are repaid */
     uint64_t charged_us;   /* since the last sweep; the owner clears it */
 };
 
@@ -27,8 +27,8 @@ struct budget {
 void budget_charge(struct budget *b, uint64_t now_ms, uint64_t cpu_us, uint32_t looked,
                    uint32_t found);
 bool budget_repaid(const struct budget *b, uint64_t now_ms);
-/* How long after the start of a sweep, which took so much time, the next one starts: interval_ms at
- * least. */
+/* Returns the time from the start of a sweep to that of the next one, at least interval_ms.
+ * sweep_us: the processor time of the sweep. */
 uint64_t budget_interval_ms(const struct budget *b, uint64_t sweep_us, uint64_t interval_ms);
 
 #endif

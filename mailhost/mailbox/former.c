@@ -41,7 +41,8 @@ static bool has_reported(const struct feed_user *u)
     return i < u->mailboxes_n;
 }
 
-/* An earlier round has found the user. Whoever is new may not have been reported yet. */
+/* Only a user whom an earlier round has found counts as removed. A new user may not have been
+ * reported yet. */
 static void look_for(void *arg, struct feed_user *u)
 {
     const struct former *f = arg;

@@ -1,7 +1,6 @@
-/* A list of users, and a sweep over some of them; see the header. */
 #include "mailhost/mailbox/hinted.h"
 
-/* A person's hint ends the patience of a user whose last visit failed. */
+/* A hint from an administrator ends the waiting of a user whose last visit failed. */
 static void follow(struct hinted *h, struct feed_user *u, uint64_t now)
 {
     bool touched = u->hint >= HINT_TOUCH, quick = h->world->quick && u->hint <= HINT_EVENT;
@@ -76,7 +75,7 @@ static void look_dirty(struct sweep *s, struct feed_user *u)
 static void look_done(struct sweep *s, enum status status)
 {
     struct hinted *h = s->arg;
-    (void)status; /* see the header */
+    (void)status; /* the next sweep finds what a failed look has missed */
     h->world->counters->cpu_us += s->cpu_us;
     budget_charge(h->budget, uv_now(h->world->loop), s->cpu_us, h->looked, h->differ);
     h->done(h);

@@ -3,9 +3,8 @@
  *   hinted_add -> hinted_turn: one look (sweep.h) at all of them -> visit() for each that differs
  *
  * The first hint is followed at once. While looks find nothing, later ones wait for the budget
- * (budget.h). A look has each user once in HINTED_REST_MS, whoever asks: later hints wait together
- * for the next look. A user whose last visit failed is in no look, as in a sweep, but is visited by
- * itself.
+ * (budget.h). A user is in at most one look in HINTED_REST_MS. Later hints wait together for the
+ * next look. A user whose last visit failed is in no look, as in a sweep, but is visited by itself.
  *
  * Where mail is copied, the hints of Dovecot need no look: they get a quick visit. A client sets
  * one flag after the other, so that visit waits until the client pauses.
@@ -30,7 +29,7 @@ struct hinted {
     struct sweep look;
     uint32_t looked, differ; /* users of the look under way */
     uint64_t next_look_ms;
-    void (*visit)(struct hinted *h, struct feed_user *u); /* when its patience ends */
+    void (*visit)(struct hinted *h, struct feed_user *u); /* once its patience ends */
     void (*done)(struct hinted *h);                       /* a look has ended */
     void *arg;
 };

@@ -1,4 +1,3 @@
-/* Takes the minimum over the roster, submits what has moved. */
 #include "mailhost/mailbox/position.h"
 
 #include "base/clock.h"

@@ -27,7 +27,7 @@
 #define READBACK_REST_MAX_MS    300000u
 #define READBACK_FLAGS_MS       10000u
 #define READBACK_FAILURES_MAX   8u    /* in a row; then the user's scrub waits for the next round */
-#define READBACK_UNREADABLE_MAX 1000u /* of one user, that a run leaves out */
+#define READBACK_UNREADABLE_MAX 1000u /* messages of one user that a run leaves out */
 #define READBACK_TURNS_MAX      200u  /* users at whom the scrub looks in one tick */
 
 struct readback_lane {
@@ -55,10 +55,11 @@ struct readback {
 
     bool open;
     struct list due, resting, in_turn; /* users */
-    struct feed_user *scrubbed;        /* whose turn it is; NULL: nobody's */
+    struct feed_user *scrubbed;        /* the user who has the turn; NULL: none */
     uint64_t scrub_at_ms;              /* the pause before the next batch begins then */
-    uint32_t scrubbed_n;               /* the pause is the share of so many messages */
-    /* The messages of its last batch that had other flags, with those of the record. */
+    uint32_t scrubbed_n; /* size of the last batch, which decides the length of the pause */
+    /* The messages of the last batch whose flags differ from the record. They have the flags of the
+     * record here. */
     struct read_message wrong[READER_MESSAGES_MAX];
     uint32_t wrong_n;
     struct uuid wrong_in; /* their mailbox, while that batch is repeated; else zero */

@@ -1,4 +1,3 @@
-/* Pages become Report commands here, and answers the place where the cluster stands. */
 #include "mailhost/mailbox/report.h"
 
 #include <stdlib.h>
@@ -27,7 +26,7 @@ struct report_slice report_slice(const struct pull_page *page, uint32_t first_ui
     }
     s.ranges_n = n - s.ranges_at;
     if (n < page->vanished_n &&
-        page->vanished[n].first <= last) { /* too many: up to the next one */
+        page->vanished[n].first <= last) { /* too many ranges: end before the next one */
         last = page->vanished[n].first - 1;
     }
     while (s.messages_at + s.messages_n < page->messages_n &&

@@ -24,7 +24,7 @@ struct report_box {                  /* what every page of a mailbox says */
     uint32_t uidvalidity, uidnext;
     uint64_t highestmodseq, from_modseq, to_modseq;
     bool subscribed;
-    bool hold; /* no client has deleted what is gone (accident.h) */
+    bool hold; /* an accident, and no client, has removed what is gone (accident.h) */
     bool home_elsewhere, reads_back;
 };
 
@@ -39,7 +39,7 @@ struct report_slice {
  * fits). */
 struct report_slice report_slice(const struct pull_page *page, uint32_t first_uid,
                                  uint32_t last_uid_max);
-/* Where half of it ends; 0 when it cannot be halved. */
+/* Returns the last UID of the first half of the slice, or 0 if it cannot be halved. */
 uint32_t report_half(const struct pull_page *page, const struct report_slice *s);
 /* Appends an encoded mq.Command. NO_MEMORY. */
 enum status report_encode(const struct report_box *box, const struct pull_page *page,
@@ -63,13 +63,12 @@ struct report_place {
  * whole. known_excess is a difference that even a full comparison did not settle. true: changes
  * were missed, because a server that lost its index log gives out old MODSEQs again. */
 bool report_count_differs(const struct report_place *place, uint32_t exists, int64_t known_excess);
-/* What the answer to a slice means, beyond the verdict on the question: a retry of what was applied
- * after all is refused with a place inside the slice or right behind it, and that is APPLIED too.
+/* Refines the verdict on a slice. If an earlier try was applied after all, the cluster refuses the
+ * next one with a place inside the slice or right behind it. That counts as APPLIED, too.
  * *out_place is set with APPLIED. */
 enum ask_verdict report_judge(enum ask_verdict verdict, const Mq__Result *result,
                               const struct report_box *box, const struct report_slice *slice,
                               struct report_place *out_place);
-/* The cursor of the wire as ours. */
 struct pull_cursor report_cursor(const Mq__StoreCursor *c);
 
 #endif

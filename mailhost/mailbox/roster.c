@@ -90,7 +90,7 @@ void roster_each(struct roster *r, void (*each)(void *arg, struct feed_user *u),
     }
 }
 
-/* Where it is, or where it would be put. */
+/* Returns the index that the mailbox has, or would get. */
 static uint32_t index_of(const struct feed_user *u, const struct uuid *guid)
 {
     uint32_t low = 0, high = u->mailboxes_n;

@@ -47,9 +47,9 @@ struct feed_mailbox {
     uint32_t messages; /* that the record has of this store */
     uint64_t diverged; /* UIDs under which this store has another message than the record */
     bool present, subscribed;
-    bool missed; /* in vain its user's last visit looked for it */
-    /* Messages that the record has more than the store after the last full comparison. Not 0:
-     * something is wrong that none settles. */
+    bool missed; /* the last visit of its user did not find it */
+    /* How many more messages the record has than the store, after the last full comparison. If this
+     * is not 0, no comparison can settle the difference. */
     int64_t excess;
     struct readback_box readback;
 };
@@ -62,7 +62,7 @@ struct feed_user {
     struct list link;  /* bucket */
     struct list queue; /* WAITING */
     enum user_state state;
-    struct list hinted; /* until somebody has looked at it */
+    struct list hinted; /* hinted->users, until a look takes it */
     enum user_hint hint;
     uint64_t hinted_ms; /* of the first hint that waits */
     struct feed_mailbox *mailboxes;
@@ -70,7 +70,7 @@ struct feed_user {
     bool loaded;
     bool in_backlog; /* WAITING, behind the users with a known change (feed.h) */
     bool again;      /* became dirty while RUNNING */
-    bool unassigned; /* no shard has it; said once */
+    bool unassigned; /* no shard has it; this is logged once */
     bool apart;      /* kept out of the common listing: its own was slow, or not whole */
     bool slow;       /* apart, and in no listing but its own */
     bool lease_said;
@@ -84,9 +84,9 @@ struct feed_user {
     bool sizeless_due; /* for its next session */
     /* The record has messages without their sizes: when all mail is read again. 0: it has none. */
     uint64_t unread_ms;
-    unsigned unread_n;          /* how often that was in vain */
-    uint64_t namespaces_hash;   /* of the last session's; 0 = no session yet */
-    bool subscriptions_changed; /* a listing saw it: the next visit reads them */
+    unsigned unread_n;          /* how often that has not helped */
+    uint64_t namespaces_hash;   /* of the namespaces in its last session; 0: no session yet */
+    bool subscriptions_changed; /* a listing has seen a change, so the next visit reads them */
     uint64_t client_ms;         /* of the last hint about an IMAP or POP3 client; 0: none came */
     uint64_t suspect_ms;        /* since then its losses wait for such a hint; 0: they do not */
     bool holding;               /* its losses are held until a visit has reported all of them */
@@ -99,11 +99,11 @@ struct feed_user {
     /* After a failure. A person's touch and signs of recovery (sweep.h) end it earlier. */
     uint64_t patient_until_ms;
     unsigned left_over_n;      /* visits in a row that got no further with a mailbox */
-    struct user_stuck *stuck;  /* since Dovecot gave no answer; NULL: it does. Owned */
+    struct user_stuck *stuck;  /* while Dovecot gives no answer; else NULL. Owned */
     uint32_t seen;             /* the last sweep that named it */
     uint32_t recorded;         /* the last round of former.h that found it in the record */
-    unsigned unnamed;          /* no sweep names it any more; so many visits have asked why */
-    uint64_t unnamed_until_ms; /* the next one waits */
+    unsigned unnamed;          /* visits that asked Dovecot since sweeps stopped naming it */
+    uint64_t unnamed_until_ms; /* the next such visit waits until then */
     uint32_t shard;            /* 0: not known yet */
     uint64_t clean_ms;         /* all that it held then is reported (position.h); 0: never */
     struct ask_lease lease;
@@ -112,13 +112,13 @@ struct feed_user {
     /* A digest of its mailboxes in the last sweep, and the one for which it was copied without a
      * report. 0: it has no mailbox. */
     uint64_t listed, listed_copied;
-    /* Of its files (mailhost/helper/stamp.h): in the last sweep, and before the last listing that
-     * found no change. 0: not known. */
+    /* Stamps of its files (mailhost/helper/stamp.h): that of the last sweep, and that before the
+     * last listing that found no change. 0: not known. */
     uint64_t stamp, clean_stamp;
     bool stamp_misled; /* a listing has found a change that the stamp did not show */
     bool quick;        /* its next visit is a quick one */
-    bool delivered;    /* a hint has said so since its last visit began */
-    unsigned misled;   /* such visits in a row that found nothing */
+    bool delivered;    /* a hint has announced mail since its last visit began */
+    unsigned misled;   /* visits in a row that did not find the announced mail */
     /* roster_digest() when the copy had all, before this feed started. 0: not known, or its first
      * visit is over. */
     uint64_t resumes;
@@ -130,7 +130,7 @@ struct feed_user {
     char name[];
 };
 
-/* A repair is for one of the copies. */
+/* Returns the kind of the user's repair, whichever copy it is for. */
 static inline enum repair feed_user_repair(const struct feed_user *u)
 {
     enum repair first = u->copy[COPY_PARTNER].repair.kind;
@@ -155,7 +155,8 @@ struct feed_mailbox *feed_user_find(struct feed_user *u, const struct uuid *guid
 enum status feed_user_get(struct feed_user *u, const struct uuid *guid,
                           struct feed_mailbox **out_m);
 void feed_user_unload(struct feed_user *u);
-/* Of the names, subscriptions and numbers of its mailboxes. 0: they are not loaded. */
+/* A digest of the names, subscriptions and numbers of the user's mailboxes. 0: they are not
+ * loaded. */
 uint64_t roster_digest(const struct feed_user *u);
 uint64_t feed_name_hash(const char *name);
 /* Has the number of messages changed in a way that MODSEQs do not show? With more new messages than

@@ -1,4 +1,3 @@
-/* A look on a thread of libuv's pool, and what is said about it. */
 #include "mailhost/mailbox/stuck.h"
 
 #include <errno.h>
@@ -19,7 +18,7 @@ void stuck_init(struct stuck *s, uv_loop_t *loop, uint64_t locked_after_ms,
     s->problems = problems;
 }
 
-/* NULL without memory: then nothing is said, and all goes on. */
+/* Returns NULL if there is no memory. Then the feed goes on, and does not report this user. */
 static struct user_stuck *state_of(struct stuck *s, struct feed_user *u, uint64_t silent_ms)
 {
     if (u->stuck == NULL) {

@@ -7,8 +7,8 @@
  *                    and command, and is logged once
  *   stuck_over()     a visit ended well: the problem is over, which is logged, too
  *
- * The other users go on meanwhile. A look that hangs (mail on a file system that does) costs its
- * thread and the names. */
+ * The other users go on meanwhile. If the file system hangs, so does the look. Then no problem can
+ * name its lock holder. */
 #ifndef MQ_MAILHOST_MAILBOX_STUCK_H
 #define MQ_MAILHOST_MAILBOX_STUCK_H
 
@@ -45,7 +45,7 @@ void stuck_silent(struct stuck *s, struct feed_user *u, uint64_t silent_ms);
 void stuck_over(struct stuck *s, struct feed_user *u);
 /* Has the process ended that held u's lock? True once for each such process. */
 bool stuck_holder_ended(struct feed_user *u);
-/* Is the problem of u that of a stuck one? */
+/* Has u been reported as stuck? */
 bool stuck_named(const struct feed_user *u);
 
 #endif

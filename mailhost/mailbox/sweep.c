@@ -1,5 +1,5 @@
-/* Users in chunks through two listings each; see the header. The names go to doveadm by a memory
- * file it opens as /dev/fd/3. */
+/* Each chunk of users goes through two listings. doveadm reads their names from a memory file,
+ * which it opens as /dev/fd/3. */
 #include "mailhost/mailbox/sweep.h"
 
 #include <fcntl.h>
@@ -119,8 +119,8 @@ static void users_take_line(struct sweep *s, char *line)
     }
 }
 
-/* A NUL would end the name, or the whole list. As another control character it makes the name one
- * that is refused. */
+/* A NUL would end the name, or the whole list. So it becomes another control character, and the
+ * name is refused. */
 static void replace_nuls(char *text, size_t n)
 {
     for (char *at = text; (at = memchr(at, '\0', n - (size_t)(at - text))) != NULL;) {
@@ -404,7 +404,7 @@ static void make_slow(struct sweep *s, struct feed_user *u)
     u->slow = true;
 }
 
-/* By this sweep, or by another one that began later. */
+/* Has this sweep seen it, or one that began later? */
 static bool seen_since(const struct sweep *s, uint32_t seen)
 {
     return (int32_t)(seen - s->number) >= 0;
@@ -465,7 +465,7 @@ static void on_status_row(void *arg, const struct listing_row *row)
         u->patient_until_ms = m->missed ? 0 : u->patient_until_ms;
     }
     if (m == NULL || m->missed || roster_differs(m, row, feed_name_hash(name))) {
-        u->quick |= m != NULL && m->present && !m->missed; /* it goes on slowly if it misses `m` */
+        u->quick |= m != NULL && m->present && !m->missed; /* a missed mailbox needs a full visit */
         s->dirty(s, u);
     }
 }
@@ -529,7 +529,7 @@ static void on_ended(struct child *c)
     s->answered = s->answered || whole;
     if (s->chunk_from >= s->apart_from) {
         if (c->timed_out) {
-            each_of_chunk(s, make_slow); /* until its own visit says which one it is */
+            each_of_chunk(s, make_slow); /* until their own visits show which one is slow */
         }
     } else if (!whole) {
         log_warn(

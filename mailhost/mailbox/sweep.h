@@ -23,7 +23,7 @@
  * A listing over its deadline is killed. Its users are visited one by one, as are those of a
  * listing that is not whole because a mailbox could not be read. The visit of the user to blame
  * fails too, and then the common listing leaves that user out (`apart`), until its own is whole
- * again. Users that are left out come last, in listings of their own; one that is slow is in none.
+ * again. Such users come last, in listings of their own. A slow user is in no listing of the sweep.
  * Users over the roster's maximum are counted and named, and so are names that doveadm cannot be
  * asked for. Users that the configuration leaves out (user_filter.h) count nowhere.
  *
@@ -61,7 +61,7 @@ struct sweep {
     uint32_t number; /* of this sweep or look, never 0 */
     struct child child;
     struct dsync *stamper; /* set by the owner, and borrowed; NULL: all users are listed */
-    size_t kept;           /* bytes of `users` that are to be listed, while stamps are taken */
+    size_t kept;           /* bytes at the front of `users` that need a listing */
     uint32_t stamped_n, kept_n, changed_n; /* users; changed_n: kept because of a new stamp */
     uint32_t turn_at;                      /* the first one that is listed in turn */
     uint64_t round_ms;                     /* when turn_at last went back to 0 */

@@ -1,4 +1,3 @@
-/* Two lanes; see the header. */
 #include "mailhost/mailbox/turn.h"
 
 #include "base/backoff.h"

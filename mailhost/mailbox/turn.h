@@ -36,10 +36,10 @@ struct turn {
 enum turn_lane turn_next(const struct turn *t);
 /* From the end of a sick visit to the beginning of the next one; 0 with more than one slot. */
 uint64_t turn_rest_ms(uint64_t slots, uint64_t took_ms);
-/* After so many failures in a row; 0 after none. */
+/* How long a user waits after so many failures in a row; 0 after none. */
 uint64_t turn_patience_ms(unsigned failures);
-/* Until Dovecot is asked again for messages that it could not read, after so many attempts in vain:
- * each reads all mail of the user. */
+/* How long the feed waits before it tries unreadable messages again, after so many failed tries.
+ * Each try reads all mail of the user. */
 uint64_t turn_unread_ms(unsigned times);
 
 #endif

@@ -1,4 +1,3 @@
-/* Patterns, and a look at /etc/passwd. */
 #include "mailhost/mailbox/user_filter.h"
 
 #include <pwd.h>
@@ -46,7 +45,7 @@ void user_filter_setting(struct user_filter *f, const char *line)
     f->passwds += f->passwd;
 }
 
-/* A person may have any of these uids, but not without a home as well. */
+/* A person may have a uid up to SERVICE_UID_MAX, too, but then has a home directory. */
 static bool is_service(const struct passwd *p)
 {
     bool homeless = strcmp(p->pw_dir, "/") == 0 || strcmp(p->pw_dir, "/nonexistent") == 0;

@@ -46,7 +46,7 @@ void visit_closed(struct visit *v)
     v->done(v);
 }
 
-/* When nothing of ours is under way any more. */
+/* Closes the visit once nothing of it is under way any more. */
 static void maybe_over(struct visit *v)
 {
     if (v->step != VISIT_OVER || v->ask.state != ASK_IDLE || child_active(&v->child) ||
@@ -176,7 +176,7 @@ static void on_row(void *arg, const struct listing_row *row)
     v->others_listed = v->others_listed || (!inbox && v->child.asked != DOVEADM_PUBLIC &&
                                             strstr(row->name, WORK_FOLDER) == NULL);
     if (!visit_maybe_own(v->world, v->user, row->name)) {
-        return; /* not to be reported: the cluster shall not have it either */
+        return; /* it is not reported, so the cluster must not keep it either */
     }
     if ((row->has & LISTING_HAS_STATUS) != LISTING_HAS_STATUS) {
         v->rows_short++;
@@ -323,7 +323,7 @@ static void look_at_inbox(struct visit *v)
     }
 }
 
-/* Of what a child wrote to stderr, where line ends are '|'. */
+/* Returns the last line of the child's stderr, in which line ends are '|'. */
 static const char *last_line(const struct child *c)
 {
     const char *line = c->error;
@@ -449,7 +449,7 @@ bool visit_judge_losses(struct visit *v)
     struct accident_sums sums = v->gone_sums;
     uint64_t now_ms = uv_now(v->world->loop);
     if (u->holding || !u->leads || v->world->config->mass_deletions != MASS_DELETIONS_HOLD) {
-        return true; /* what a copy loses is only absent there */
+        return true; /* a loss in a copy never deletes anything in the record */
     }
     for (const struct visit_box *b = v->boxes; b < v->boxes + v->boxes_n; b++) {
         accident_count(&sums, &(struct accident_box){.had = b->had,
@@ -659,7 +659,7 @@ static void next_deleted(struct visit *v)
     }
 }
 
-/* Another store leads, and has other messages under the same UIDs. */
+/* Reports that the leading store has other messages under the same UIDs. */
 static void say_diverged(struct visit *v)
 {
     uint64_t diverged = 0;
@@ -731,7 +731,7 @@ void visit_advance(struct visit *v)
                 listing_start(v);
             }
             break;
-        case VISIT_QUICK: /* it was not enough */
+        case VISIT_QUICK: /* the quick visit was not enough */
             if (v->reported) {
                 note_changes(v);
             }

@@ -129,12 +129,12 @@ struct visit {
     uint64_t started_ms;
     uint64_t cpu_us;     /* of its children */
     bool first;          /* the cluster's cursors were not known before */
-    bool reported;       /* something that the cluster did not have */
+    bool reported;       /* it has reported something that the cluster did not have */
     bool delivered;      /* a hint has announced mail */
     bool only_anchors;   /* its report tells no change (visit_quick.c) */
     bool resumes;        /* the record has the user as feed_user.resumes says, and at both sites */
     bool anchored;       /* it resumes, and the record has taken the anchors of all mailboxes */
-    bool one_sided;      /* it has a mailbox of the user that the stores differ in */
+    bool one_sided;      /* the two stores differ in a mailbox of the user */
     bool homeless;       /* the record has mail of the user, and no home */
     bool gained, shrunk; /* messages or mailboxes have come, or gone, since the last report */
     struct uuid query_after;
@@ -151,7 +151,7 @@ struct visit {
     bool unknown_user; /* Dovecot has no such user; it has lost all that is recorded */
     bool judged_whole; /* the listing lacks no mailbox by mistake, and has the old INBOX */
     struct accident_sums gone_sums; /* of the mailboxes that the listing lacks */
-    uint32_t rows_short;            /* that lack a column */
+    uint32_t rows_short;            /* rows that lack a column */
     char incomplete[400]; /* what was not listed, and what Dovecot said; empty: it was whole */
     struct visit_box *boxes;
     uint32_t boxes_n, boxes_capacity;
@@ -168,7 +168,7 @@ struct visit {
     struct buffer input;
     uint32_t box_first, boxes_tried; /* where it began, and the turns of both rounds */
     uint32_t box_at, boxes_failed;
-    char failed_name[PROBLEM_NAME_SIZE]; /* of the last of them */
+    char failed_name[PROBLEM_NAME_SIZE]; /* of the last mailbox that failed */
     enum problem_cause failed_cause;     /* CAUSE_UNREAD if nothing better is known */
     bool left_over; /* a mailbox moved meanwhile: OK, but not all is reported; `again` is set */
     struct report_box box;
@@ -188,8 +188,8 @@ bool visit_inbox_replaced(struct feed_user *u, const struct visit_box *boxes, ui
 /* The mailbox that a session reads first: the one behind the mailbox at which the last session died
  * (zero: none). boxes: sorted by GUID. Pure. */
 uint32_t visit_first_box(const struct visit_box *boxes, uint32_t n, const struct uuid *died_at);
-/* Must the common listing leave out this user after the visit, which is over? before: did it until
- * now? A user whose own listing is slow, or not whole, would spoil the common one for all
+/* Must the common listing leave out this user after the visit has ended? before: it did so until
+ * now. A user whose own listing is slow, or not whole, would spoil the common one for all
  * others. */
 bool visit_keeps_apart(const struct visit *v, bool before);
 /* Has the visit, which is over, looked and found nothing to report? A first visit is never in vain,

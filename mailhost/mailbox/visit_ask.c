@@ -217,7 +217,7 @@ static void applied(struct visit *v, const struct report_place *place)
     }
 }
 
-/* ---- answers that do not ---- */
+/* ---- answers that do not count ---- */
 
 static void again(struct visit *v)
 {
@@ -233,7 +233,7 @@ static void again(struct visit *v)
     }
     v->world->counters->retried++;
     ask_again(&v->ask);
-    child_touch(&v->child); /* it waits for us, not we for it */
+    child_touch(&v->child); /* the child waits for us, so its silence is no fault */
 }
 
 static void split(struct visit *v)

@@ -1,4 +1,4 @@
-/* Between the files of a visit. */
+/* Only the files of a visit use this header. */
 #ifndef MQ_MAILHOST_MAILBOX_VISIT_INTERNAL_H
 #define MQ_MAILHOST_MAILBOX_VISIT_INTERNAL_H
 
@@ -17,12 +17,12 @@ void visit_ask(struct visit *v, int kind);
 /* Nothing is open any more: the visit is done. */
 void visit_closed(struct visit *v);
 void visit_add_box(struct visit *v, const struct listing_row *row);
-/* By their GUIDs. */
+/* Sorts the mailboxes by their GUIDs. */
 void visit_sort_boxes(struct visit *v);
 void visit_quick_start(struct visit *v);
 /* The next mailbox of a quick visit, or its end. */
 void visit_quick_next(struct visit *v);
-/* v->box, for the mailbox box_at as v->pull has read it. */
+/* Fills v->box for the mailbox box_at, as v->pull has read it. */
 void visit_fill_box(struct visit *v, bool subscribed);
 /* Submits the page of v->pull. */
 void visit_report_page(struct visit *v);

@@ -84,7 +84,7 @@ static void write_commands(struct visit *v)
     }
     enum status s = child_write(&v->child, out.data, out.size);
     imap_pull_written(&v->pull, out.size);
-    if (s == STATUS_FULL) { /* one command at a time: cannot be, but must not be silent */
+    if (s == STATUS_FULL) { /* this cannot happen with one command at a time */
         visit_over(v, VISIT_FAILED, "the IMAP session does not read its commands");
     }
 }
@@ -108,7 +108,7 @@ void visit_fill_box(struct visit *v, bool subscribed)
                                  .hold = v->user->holding};
 }
 
-/* Nothing in the page, and the cluster knows the name and the subscription already. */
+/* Is the page empty, and does the cluster know the name and the subscription already? */
 static bool page_says_nothing(struct visit *v, const struct visit_box *b)
 {
     const struct feed_mailbox *m = feed_user_find(v->user, &b->guid);
@@ -116,8 +116,8 @@ static bool page_says_nothing(struct visit *v, const struct visit_box *b)
            m->name_hash == feed_name_hash(v->box_name) && m->subscribed == v->box.subscribed;
 }
 
-/* Messages may have disappeared since the mailboxes were listed. Their number at EXAMINE is that of
- * the pages, and nothing may be reported that was not judged. */
+/* Messages may have disappeared since the mailboxes were listed. The pages go by the numbers of
+ * EXAMINE, and no loss may be reported that was not judged. So this judges these numbers, too. */
 static bool judge_again(struct visit *v, struct visit_box *b)
 {
     bool same = b->messages == v->pull.exists && b->uidnext == v->pull.uidnext;
@@ -345,7 +345,7 @@ static void next_box(struct visit *v)
         log_warn("event=feed.mailbox_skipped user=%s mailbox=\"%s\" why=\"%s\"", v->user->name,
                  b->name, status_text(s));
     }
-    visit_reported(v); /* no LOGOUT: see doveadm.h */
+    visit_reported(v); /* no LOGOUT: see doveadm_command.h */
 }
 
 static void say_keywords(const struct visit *v, const char *name)
@@ -376,14 +376,15 @@ static void box_done(struct visit *v)
         box_failed(v, b, v->ask.refusal == REFUSAL_UID_REUSED ? CAUSE_UIDS_REUSED : CAUSE_UNREAD);
     } else if (v->pull.result == STATUS_CONFLICT || v->pull.result == STATUS_NOT_FOUND ||
                v->pull.result == STATUS_BUSY) {
-        /* it has changed since the listing, or changes too fast: another visit */
+        /* The mailbox has changed since the listing, or changes too fast. Another visit reads
+         * it. */
         v->user->again = v->left_over = true;
     } else if (v->pull.result != OK) {
         box_failed(v, b, v->pull.result == STATUS_INVALID ? CAUSE_UNINDEXED : CAUSE_UNREAD);
         log_warn("event=feed.mailbox_failed user=%s mailbox=\"%s\" why=\"%s\"", v->user->name,
                  b->name, v->pull.result_text);
     }
-    if (v->pull.more) { /* first all of this one, while twice as many are read each time */
+    if (v->pull.more) { /* finish this mailbox first; each session reads twice as many */
         visit_over(v, VISIT_OK, "messages cannot be read");
         return;
     }

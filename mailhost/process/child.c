@@ -143,7 +143,7 @@ static void signal_group(struct child *c, int signal)
     if (c->keeper_fd >= 0) {
         unsigned char number = (unsigned char)signal;
         send(c->keeper_fd, &number, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
-    } else if (uv_kill(-c->process.pid, signal) != 0) { /* just started, it has no group yet */
+    } else if (uv_kill(-c->process.pid, signal) != 0) { /* a new child has no group yet */
         uv_process_kill(&c->process, signal);
     }
 }
@@ -394,11 +394,11 @@ static void never_ran(struct child *c, const char *why)
     child_close(c);
 }
 
-/* Everything but the process. */
+/* Sets up everything except the process. */
 static enum status prepare(struct child *c, uv_loop_t *loop, uint64_t deadline_ms)
 {
     must(c->state == CHILD_NONE);
-    memset(c, 0, offsetof(struct child, read_buffer)); /* what the owner set is behind it */
+    memset(c, 0, offsetof(struct child, read_buffer)); /* the owner's fields lie behind it */
     c->keeper_fd = -1;
     buffer_init(&c->input, CHILD_INPUT_MAX);
     if (buffer_reserve(&c->input, CHILD_INPUT_MAX, NULL) != OK) {

@@ -31,8 +31,8 @@
 enum child_state {
     CHILD_NONE, /* the memory is the owner's */
     CHILD_RUNS,
-    CHILD_EXITED, /* its output is read to the end */
-    CHILD_CLOSES  /* our handles; ended() follows */
+    CHILD_EXITED, /* its output is still being read */
+    CHILD_CLOSES  /* libuv closes our handles; ended() follows */
 };
 
 struct child {
@@ -50,7 +50,7 @@ struct child {
     bool timed_out, killed; /* why it ended, if not by itself */
     unsigned handles;       /* open libuv handles */
     uint64_t deadline_ms;
-    uint64_t cpu_us; /* that it took, and those it waited for; known at its end */
+    uint64_t cpu_us; /* of the child and of those it waited for; known at its end */
     int64_t exit_status;
     int signal;
     char error[CHILD_ERROR_MAX]; /* last lines of stderr, line ends as '|' */

@@ -18,7 +18,7 @@ int helper_connect(const char *path)
     return fd;
 }
 
-/* fds: what comes with the question. Their first is set here. */
+/* fds: the descriptors that go with the question. This function sets the first one. */
 static int send_order(int helper, const struct doveadm_question *q, int fds[], size_t fds_n)
 {
     int ends[2];

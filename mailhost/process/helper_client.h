@@ -12,7 +12,7 @@ int helper_send(int helper, const struct doveadm_question *q, const int pipes[3]
 /* Returns the socket to a new worker, or -1: the helper has ended, or too much waits for it. When
  * there are HELPER_WORKERS_MAX already, the socket soon ends. */
 int helper_send_for_worker(int helper, enum doveadm_ask kind);
-/* Then nothing can be asked any more. Also for the socket to a worker that has nothing to say. */
+/* Has the helper ended? This also works for the socket to a worker that has nothing to say. */
 bool helper_ended(int helper);
 
 #endif

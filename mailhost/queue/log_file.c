@@ -1,5 +1,5 @@
-/* One descriptor, one buffer. A position is "file INODE OFFSET HEAD HASH": the hash is of the first
- * HEAD bytes, so that a number that was given to another file is found out. */
+/* A position is "file INODE OFFSET HEAD HASH". The hash covers the first HEAD bytes, so the reader
+ * notices when another file has got the inode. */
 #include "mailhost/queue/log_file.h"
 
 #include <errno.h>
@@ -85,7 +85,7 @@ static bool on_rotated(void *arg, const char *path, const struct stat *st, enum 
     return !s->found;
 }
 
-/* The file itself under its name, under another one, or else a copy of what it was. */
+/* Looks for the file under its name, then under a rotated name, and then for a copy of it. */
 static bool resume_anywhere(struct log_file *f, const struct place *p)
 {
     struct search s = {.f = f, .place = p};
@@ -218,8 +218,8 @@ static enum status fill(struct log_file *f, uint64_t now_ms, size_t *out_n)
     return OK;
 }
 
-/* Behind the end of a rotated file: the one that was written next, which is a rotated one too if we
- * were away for long. */
+/* At the end of a rotated file, this opens the one that was written next. After a long absence of
+ * the feed that is a rotated one, too. */
 static void take_next(struct log_file *f, int fd, uint64_t inode)
 {
     char path[LOG_ROTATED_PATH_MAX] = "";

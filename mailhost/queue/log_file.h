@@ -27,7 +27,7 @@
 #define LOG_FILE_LINE_MAX     8192u
 #define LOG_FILE_READ_MAX     (64u * 1024u) /* bytes of one log_file_read() */
 #define LOG_FILE_GRACE_MS     3000u
-#define LOG_FILE_HEAD_MAX     256u /* what a file is known by beside its number */
+#define LOG_FILE_HEAD_MAX     256u /* so many first bytes identify a file, with its inode */
 #define LOG_FILE_POSITION_MAX 120u
 
 struct log_file {
@@ -36,7 +36,7 @@ struct log_file {
     uint64_t inode, offset; /* offset: behind the last line handed out */
     uint64_t rotated_ms;    /* since when another file has the name; 0 = it is this one */
     uint64_t looked_ms;     /* the last look */
-    bool behind;            /* there was more than it read */
+    bool behind;            /* the file had more than the last look has read */
     bool skipping;          /* inside a line that is too long */
     uint64_t gaps, lines_skipped;
     size_t at, end; /* of buffer: read, not handed out */

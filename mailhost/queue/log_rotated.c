@@ -1,4 +1,4 @@
-/* One pass over the directory for each question: they are asked at a start and at a rotation. */
+/* Each call scans the directory. That happens only at a start and at a rotation. */
 #include "mailhost/queue/log_rotated.h"
 
 #include <dirent.h>
@@ -84,7 +84,7 @@ static bool on_rotated(void *arg, const char *path, const struct stat *st, enum 
 {
     struct next *n = arg;
     if (st->st_ino == n->last->st_ino || !before(&n->last->st_mtim, &st->st_mtim)) {
-        return true; /* a compressed one has the time of what it was made of */
+        return true; /* a compressed file keeps the time of its original */
     }
     if (kind == LOG_ROTATED_COMPRESSED) {
         sooner(&n->compressed, &st->st_mtim);

@@ -14,7 +14,7 @@
 
 enum log_rotated { LOG_ROTATED_NOT, LOG_ROTATED_PLAIN, LOG_ROTATED_COMPRESSED };
 
-/* Is `name` a predecessor of `base`, by its look? Pure. */
+/* Does `name` look like a predecessor of `base`? Pure. */
 enum log_rotated log_rotated_name(const char *base, const char *name);
 
 /* For each predecessor of `path` that is a regular file, in any order, until `each` returns
@@ -24,9 +24,9 @@ void log_rotated_scan(const char *path,
                                    enum log_rotated kind),
                       void *arg);
 
-/* Finds the predecessor of `path` that was written after `last`, which is one, too, and is not
- * compressed. Empty: there is none, and the log itself is next. *out_unreadable: a compressed one
- * lies between, whose lines are missed. */
+/* Finds the first uncompressed predecessor of `path` that was written after the predecessor `last`.
+ * Empty: there is none, and the log itself is next. *out_unreadable: a compressed one lies between,
+ * whose lines are missed. */
 void log_rotated_next(const char *path, const struct stat *last,
                       char out_next[LOG_ROTATED_PATH_MAX], bool *out_unreadable);
 

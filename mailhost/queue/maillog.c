@@ -160,7 +160,7 @@ static bool read_tag(struct reader *r, struct maillog_part *out_tag)
     return false;
 }
 
-/* RFC 5424: "mx postfix/smtp 77 - - text". Of structured data only none is read, because Postfix
+/* RFC 5424: "mx postfix/smtp 77 - - text". A line with structured data is refused, because Postfix
  * sends none. */
 static bool read_tag_5424(struct reader *r, struct maillog_part *out_tag)
 {

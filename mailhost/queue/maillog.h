@@ -7,8 +7,8 @@
  *   a line of journalctl  maillog_journal() does the same for `-o json`
  *   both                  maillog_event() reads tag and text; false: they tell of no end
  *
- * Addresses, host names and replies of other servers stand in these lines. Each is read as what it
- * is, so that none of them can look like an end that did not happen. */
+ * Addresses, host names and replies of other servers stand in these lines. The parser reads field
+ * by field, so that none of them can forge an event. */
 #ifndef MQ_MAILHOST_QUEUE_MAILLOG_H
 #define MQ_MAILHOST_QUEUE_MAILLOG_H
 
@@ -22,7 +22,7 @@
 #define MAILLOG_CURSOR_MAX       300u
 #define MAILLOG_WORDS_BEFORE_TAG 3u /* host, facility, priority */
 
-/* Up to DISCARDED: of one recipient. */
+/* The kinds up to MAILLOG_DISCARDED are about one recipient. */
 enum maillog_kind {
     MAILLOG_SENT,
     MAILLOG_BOUNCED,
@@ -41,7 +41,7 @@ struct maillog_event {
     uint64_t at; /* seconds since 1970; 0 = not known */
     char id[POSTQUEUE_ID_MAX + 1];
     char recipient[POSTQUEUE_ADDRESS_MAX + 1];
-    char orig_recipient[POSTQUEUE_ADDRESS_MAX + 1]; /* of local always: it may be one of several */
+    char orig_recipient[POSTQUEUE_ADDRESS_MAX + 1]; /* always set for local(8) */
     char reply[POSTQUEUE_REPLY_MAX + 1];
     char successor[POSTQUEUE_ID_MAX + 1]; /* of MAILLOG_SENT: if the reply ends with "queued as" */
     bool by_smtp;

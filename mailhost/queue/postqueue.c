@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "proto/command.pb-c.h"
 
-#define STRING_MAX 2048u /* of a JSON string no more is kept: an address of escapes fits */
+#define STRING_MAX 2048u /* bytes kept of a JSON string; a fully escaped address fits */
 #define RECIPIENTS "\"recipients\""
 
 void postqueue_begin(struct postqueue *p)
@@ -62,7 +62,7 @@ static bool copy_text(const json_t *object, const char *key, char *out, size_t m
 
 /* ---- objects ---- */
 
-/* The text from `from` on, which is dropped. NULL: it is no JSON. */
+/* Parses the text from `from` on, and removes it from the buffer. NULL: it is no JSON. */
 static json_t *parse(struct postqueue *p, size_t from)
 {
     p->text[p->text_n] = '\0';

@@ -1,13 +1,13 @@
 /* What `postqueue -j` prints, read as it comes: one JSON object a line. Pure.
  *
  * A message may have 50,000 recipients, in a line of 6 MB; as one JSON value it would take 30 MB
- * more. So each recipient is read as soon as it is whole, and the item when its line ends. Of an
- * item no more is kept than the cluster records, and the memory is bounded whatever the line has.
+ * more. So each recipient is read as soon as it is whole, and the item when its line ends. The
+ * parser keeps only what the cluster records, so its memory is bounded.
  *
- * postqueue_input() takes bytes until they end or the owner has had enough. postqueue_end() says
+ * postqueue_input() takes bytes until they end or on_item() returns false. postqueue_end() says
  * whether they ended between two objects. A line that is no such object makes `bad` grow and is
- * skipped: the listing is then not a complete one. What this version does not know in an object is
- * passed over. Texts come out as UTF-8 without control characters ('?' stands for others). */
+ * skipped: the listing is then not a complete one. Unknown members of an object are ignored. Texts
+ * come out as UTF-8 without control characters ('?' stands for others). */
 #ifndef MQ_MAILHOST_QUEUE_POSTQUEUE_H
 #define MQ_MAILHOST_QUEUE_POSTQUEUE_H
 
@@ -58,13 +58,13 @@ struct postqueue {
 
 /* on_item and arg are the caller's to set before. */
 void postqueue_begin(struct postqueue *p);
-/* Bytes taken; fewer than size only when on_item had enough. */
+/* Returns how many bytes it took. That is less than size only if on_item() returned false. */
 size_t postqueue_input(struct postqueue *p, const char *data, size_t size);
-/* Nothing begun, nothing bad. */
+/* Did the input end between two objects, and without a bad line? */
 bool postqueue_end(const struct postqueue *p);
 
-/* In place: well-formed UTF-8 without control characters; at most `max` bytes of whole characters.
- * Used for logs too. */
+/* Makes the text well-formed UTF-8 without control characters, in place. It keeps whole characters,
+ * and at most `max` bytes. */
 void feed_text_clean(char *text, size_t max);
 
 #endif

@@ -166,7 +166,7 @@ static void again(struct queue_feed *q)
         return;
     }
     ask_again(&q->ask);
-    child_touch(&q->child); /* it waits for us, not we for it */
+    child_touch(&q->child); /* the child waits for us, so its silence is no fault */
 }
 
 static void unassigned(struct queue_feed *q)

@@ -1,4 +1,3 @@
-/* A ring, searched whole. */
 #include "mailhost/queue/queue_expired.h"
 
 #include <string.h>

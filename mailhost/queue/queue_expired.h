@@ -1,5 +1,5 @@
-/* Items that qmgr called expired before a sweep listed them, so that their end can still be told as
- * that. Pure.
+/* Remembers items that expired before a sweep listed them, so that their end is still reported as
+ * an expiry. Pure.
  *
  * qmgr logs that an item expires, sends the bounces, and removes the item. A sweep may list the
  * item for the first time in between, and then the log only says that it was removed. The oldest of

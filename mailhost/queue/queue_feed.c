@@ -51,7 +51,7 @@ static void settings_problem(struct queue_feed *q, enum problem_cause cause, con
     try_later(q, QUEUE_SETTINGS);
 }
 
-/* OK takes the problem back. */
+/* OK clears the problem. */
 static void say_log(struct queue_feed *q, enum status s)
 {
     const char *name = q->log_path[0] != '\0' ? q->log_path : "journalctl";
@@ -104,7 +104,7 @@ static void say_down(struct queue_feed *q, bool down)
                   &(struct problem_facts){.names = {host}});
 }
 
-/* Its deadline is half over, and it has neither ended nor said anything. */
+/* Half of the child's deadline has passed without any output. */
 static void say_silent(struct queue_feed *q)
 {
     bool settings = q->step == QUEUE_SETTINGS;
@@ -231,7 +231,7 @@ static void settings_ended(struct child *c)
     q->next_ms = 0;
 }
 
-/* It may never end: a process that waits for a disk survives SIGKILL. */
+/* The child may never end, because a process that waits for a disk survives SIGKILL. */
 static void child_silent(struct child *c)
 {
     struct queue_feed *q = c->arg;
@@ -304,7 +304,7 @@ static void on_log_stopped(struct queue_log *l)
     close_timers(l->arg);
 }
 
-/* The cluster has everything that the log tells up to here, or will never take it. */
+/* The cluster has all events up to this position, or will never take them. */
 static void log_reported(struct queue_feed *q)
 {
     queue_log_position(&q->log, q->position_done);
@@ -324,8 +324,8 @@ static void look_for_gaps(struct queue_feed *q)
     q->gaps_said = gaps;
 }
 
-/* The log is followed from here on for as long as the feed runs: what is reported of it is in the
- * cluster, also when that is loaded again. */
+/* The log stays open for as long as the feed runs. Loading the table again does not move the
+ * position, because the cluster has all that was reported. */
 static enum status open_log(struct queue_feed *q)
 {
     q->log.event = on_event;
@@ -352,7 +352,7 @@ static void loaded(struct queue_feed *q)
     log_info("event=feed.queue_loaded instance=%s items=%u complete_ms=%llu", q->instance,
              q->table.used, (unsigned long long)q->complete_ms);
     q->step = QUEUE_WAIT;
-    q->next_ms = queue_now_ms(q); /* once what the log has is told */
+    q->next_ms = queue_now_ms(q); /* the sweep begins when the log has no more */
     q->quiet = false;
 }
 
@@ -460,7 +460,7 @@ static void outcome_gave_up(struct queue_feed *q)
 
 /* ---- the listing ---- */
 
-/* What comes after this is not read. */
+/* The rest of postqueue's output is not read. */
 static void cut_listing(struct queue_feed *q)
 {
     q->step = QUEUE_CUT;
@@ -513,7 +513,7 @@ static bool on_item(struct postqueue *p, const struct postqueue_item *item)
     enum status s = queue_table_put(&q->table, item->id, item->arrival, &e);
     s = s == OK ? queue_wire_item(&q->pieces, item) : s;
     if (s != OK) {
-        cut_listing(q); /* an item that is not reported: the sweep is no complete one */
+        cut_listing(q); /* this item is not reported, so the sweep is not complete */
         problem_raise(q->world->problems, PROBLEM_QUEUE_FULL, q->instance, wall_ms(),
                       &(struct problem_facts){.numbers = {QUEUE_TABLE_MAX}});
         return false;
@@ -660,8 +660,8 @@ static void end_sweep(struct queue_feed *q, bool complete)
         (unsigned long long)n->loads, (unsigned long long)q->log.lines);
 }
 
-/* What the cluster has closed with this sweep is kept, so that the log can say how it ended, if it
- * has not and there is room. */
+/* Keeps the items that this sweep has closed in the cluster, so that the log can still say how they
+ * ended. An item goes at once if the log has said that already, or if there is no room. */
 static void mark_gone(struct queue_feed *q)
 {
     uint32_t at = 0, vanished = 0;
@@ -733,7 +733,7 @@ void queue_gave_up(struct queue_feed *q)
         end_cut_listing(q);
         return;
     }
-    if (q->ask.kind == QUEUE_ASK_OUTCOME || q->pieces_events > 0) { /* maybe it was its lease */
+    if (q->ask.kind == QUEUE_ASK_OUTCOME || q->pieces_events > 0) { /* or the lease for them */
         outcome_gave_up(q);
     }
     try_later(q, QUEUE_LOAD);

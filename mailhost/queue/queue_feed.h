@@ -12,7 +12,7 @@
  *              it is read
  *   MISSING    the listing has ended completely. What it did not list is reported in pages, and
  *   LAST_PAGE  ends the sweep; back to WAIT
- *   CUT        the listing failed, was cut, or had a line that is none; or the cluster did not take
+ *   CUT        the listing failed, was cut, or had a malformed line; or the cluster did not take
  *              a page. What was listed before is reported, nothing is missing, and back to WAIT
  *
  * queue_feed_stop() -> STOPPING -> RELEASING -> CLOSING -> stopped() once.
@@ -35,7 +35,7 @@
 #include "mailhost/base/problem.h"
 
 #define QUEUE_FEED_TICK_MS       100u
-#define QUEUE_FEED_POSITION_MS   10000u /* how often a position alone is worth a command */
+#define QUEUE_FEED_POSITION_MS   10000u /* between two reports of a position without events */
 #define QUEUE_FEED_READS_MAX     64u    /* pieces of the log in one go */
 #define QUEUE_FEED_OUTCOME_TRIES 3u     /* of the same lines, while the cluster refuses them */
 #define QUEUE_FEED_GAP_SAID_MS   86400000u
@@ -50,7 +50,7 @@ struct queue_world { /* what all instances share; borrowed */
     struct uplink *uplink;
     struct problems *problems;
     const char *holder; /* of leases */
-    /* Has another instance of this host the name of this one? */
+    /* Does another instance of this host have the same name? */
     bool (*name_taken)(void *arg, const struct queue_feed *q);
     void *arg;
 };
@@ -60,11 +60,11 @@ enum queue_step {
     QUEUE_LOAD,
     QUEUE_WAIT,
     QUEUE_LISTING,   /* while a page is reported, postqueue is paused */
-    QUEUE_CUT,       /* postqueue is to end, or has ended too early: nothing is missing */
+    QUEUE_CUT,       /* the listing is incomplete, so no item counts as missing */
     QUEUE_MISSING,   /* the listing was whole */
-    QUEUE_LAST_PAGE, /* of what is missing */
-    QUEUE_STOPPING,  /* what is under way comes back */
-    QUEUE_RELEASING, /* the lease */
+    QUEUE_LAST_PAGE, /* the last page of missing items is under way */
+    QUEUE_STOPPING,  /* waits for the question and the child */
+    QUEUE_RELEASING, /* gives the lease back */
     QUEUE_CLOSING
 };
 enum queue_ask {
@@ -103,7 +103,7 @@ struct queue_feed {
     struct ask_lease lease;
     /* the queue */
     struct queue_table table;
-    uint32_t gone_n;           /* entries of it */
+    uint32_t gone_n;           /* entries of the table that are `gone` */
     struct buffer items_after; /* place in the cluster's items */
     uint64_t complete_ms, sweep_ms, sweep_started_ms;
     uint32_t sweep, page; /* number of the sweep (ours); of the next page */
@@ -122,8 +122,8 @@ struct queue_feed {
     char position[QUEUE_LOG_POSITION_MAX], position_sent[QUEUE_LOG_POSITION_MAX];
     char position_done[QUEUE_LOG_POSITION_MAX]; /* from where it is read again if need be */
     uint64_t position_ms;
-    uint64_t gaps_said, gap_until_ms; /* until then the last one is said; 0 = none */
-    unsigned outcome_tries;           /* given up, one after the other */
+    uint64_t gaps_said, gap_until_ms; /* gap_until_ms: the problem lasts until then; 0: none */
+    unsigned outcome_tries;           /* tries in a row that were given up */
     struct queue_counters counters;
     struct queue_tally listing, listed; /* the one under way, and the last complete one */
     uint8_t rest[CHILD_READ_MAX];

@@ -5,18 +5,18 @@
 #include "mailhost/queue/queue_feed.h"
 
 void queue_ask_init(struct queue_feed *q);
-/* No question is under way. For pages and outcomes the pieces stay until it is answered.
- * kind: enum queue_ask, or enum ask_kind. */
+/* Call this only while no question is under way. For pages and outcomes the pieces stay until the
+ * answer. kind: enum queue_ask, or enum ask_kind. */
 void queue_ask(struct queue_feed *q, int kind);
 static inline bool queue_asks(const struct queue_feed *q)
 {
     return q->ask.state != ASK_IDLE;
 }
 
-/* The question is answered as it should be. */
+/* The cluster has answered the question as expected. */
 void queue_answered(struct queue_feed *q);
-/* It is not, and to try again is of no use: what is under way is given up; the next try is at
- * next_ms. */
+/* The question has failed, and repeating it would not help. The present work is given up, and the
+ * next try is at next_ms. */
 void queue_gave_up(struct queue_feed *q);
 
 static inline uint64_t queue_now_ms(const struct queue_feed *q)

@@ -1,4 +1,3 @@
-/* Two sources of lines, one of events. */
 #include "mailhost/queue/queue_log.h"
 
 #include <stdio.h>
@@ -112,7 +111,7 @@ static bool take_pending(struct queue_log *l)
     }
     if (at > 0) {
         buffer_consume(&l->pending, at);
-    } else if (l->pending.size > CHILD_READ_MAX) { /* one line */
+    } else if (l->pending.size > CHILD_READ_MAX) { /* the line is too long */
         l->skipping = true;
         buffer_clear(&l->pending);
     }
@@ -164,7 +163,7 @@ enum status queue_log_open(struct queue_log *l, uv_loop_t *loop, const char *pat
         return log_file_open(&l->file, l->path, position);
     }
     take_cursor(l, position);
-    l->journal_gaps = position[0] != '\0' && l->cursor[0] == '\0' ? 1 : 0; /* it was of a file */
+    l->journal_gaps = position[0] != '\0' && l->cursor[0] == '\0' ? 1 : 0; /* it names a file */
     return OK;
 }
 

@@ -17,7 +17,7 @@
 
 #define QUEUE_LOG_AGAIN_MS 5000u
 #define QUEUE_LOG_ALIVE_MS \
-    10000u /* a journalctl that has not ended for so long works, also when it has nothing to say */
+    10000u /* a journalctl that runs for so long works, even if it is silent */
 #define QUEUE_LOG_PENDING_MAX  (2 * CHILD_READ_MAX) /* of journalctl's output, not looked at yet */
 #define QUEUE_LOG_STRANGE_MAX  80u
 #define QUEUE_LOG_POSITION_MAX (MAILLOG_CURSOR_MAX + 16)
@@ -29,8 +29,8 @@ struct queue_log {
     bool journal, stopping, child_failed, again;
     struct log_file file;
     struct child child;
-    uint64_t start_ms; /* not before this */
-    uint64_t alive_ms; /* if it is by then, it has not failed */
+    uint64_t start_ms; /* journalctl is not started again before then */
+    uint64_t alive_ms; /* if journalctl still runs then, it has not failed */
     struct buffer pending;
     bool skipping; /* inside a line that is too long */
     char cursor[MAILLOG_CURSOR_MAX + 1];

@@ -1,4 +1,3 @@
-/* Finds the instances, holds them, and looks every QUEUE_SET_AGAIN_MS for new ones. */
 #include "mailhost/queue/queue_set.h"
 
 #include <stdlib.h>
@@ -112,7 +111,7 @@ static void on_output(struct child *c, const uint8_t *data, size_t size)
     s->text_n += n;
 }
 
-/* "name group enabled directory" a line. An instance that is not enabled does not run. */
+/* Each line is "name group enabled directory". An instance that is not enabled does not run. */
 static void take_instances(struct queue_set *s)
 {
     char *rest = s->text, *line;
@@ -146,7 +145,7 @@ static void say_failed(struct queue_set *s, const char *why)
                   &(struct problem_facts){.cause = CAUSE_INSTANCES});
 }
 
-/* It may never end. */
+/* postmulti may never end, so the problem is raised now. */
 static void on_silent(struct child *c)
 {
     struct queue_set *s = c->arg;

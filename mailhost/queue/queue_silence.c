@@ -1,4 +1,3 @@
-/* A count that a line sets back. */
 #include "mailhost/queue/queue_silence.h"
 
 bool queue_silence_sweep(struct queue_silence *s, uint64_t ours, uint32_t vanished)

@@ -11,7 +11,7 @@
 
 struct queue_silence { /* zeroed: nothing is known */
     uint64_t ours;     /* lines, at the last sweep */
-    unsigned sweeps;   /* that found messages vanished since there was a line */
+    unsigned sweeps;   /* since the last line: sweeps that found messages vanished */
 };
 
 /* A complete sweep has ended. ours: lines of this instance so far; vanished: messages that this

@@ -81,7 +81,7 @@ static struct queue_entry *insert(struct queue_table *t, const char *id)
     return &t->slots[i];
 }
 
-/* Room for one more: at most two thirds are taken. */
+/* Makes room for one more entry. At most two thirds of the slots are taken. */
 static enum status grow(struct queue_table *t)
 {
     if ((t->taken + 1) * 3 <= t->capacity * 2) {

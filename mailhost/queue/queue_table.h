@@ -16,7 +16,7 @@ struct queue_entry {
     uint64_t content; /* hash of what is reported of it */
     uint64_t arrival;
     uint32_t seen;   /* number of the sweep that listed it last */
-    uint8_t missing; /* complete sweeps running that did not list it */
+    uint8_t missing; /* complete sweeps in a row that did not list it */
     bool gone;       /* closed by sweeps: the log may still say how */
     bool ended;      /* the log has said how; if the cluster did not take that, sweeps close it */
     uint8_t state;   /* of the slot; the table's own */
@@ -27,25 +27,25 @@ struct queue_table {
     struct queue_entry *slots;
     uint32_t capacity; /* a power of two, or 0 */
     uint32_t used;     /* entries */
-    uint32_t taken;    /* entries and what was removed between them */
+    uint32_t taken;    /* entries and the slots of removed ones */
 };
 
 void queue_table_init(struct queue_table *t);
 void queue_table_deinit(struct queue_table *t);
-/* Empty, with no memory held. */
+/* Empties the table, and frees its memory. */
 void queue_table_clear(struct queue_table *t);
 struct queue_entry *queue_table_find(struct queue_table *t, const char *id, uint64_t arrival);
-/* Has the table an item of this id that has not ended, whatever its arrival? */
+/* Does the table have an item with this id that has not ended, whatever its arrival? */
 bool queue_table_has(const struct queue_table *t, const char *id);
-/* Found, or a new one (content 0). FULL, NO_MEMORY. */
+/* Finds the entry, or adds one with content 0. FULL, NO_MEMORY. */
 enum status queue_table_put(struct queue_table *t, const char *id, uint64_t arrival,
                             struct queue_entry **out_e);
 void queue_table_remove(struct queue_table *t, struct queue_entry *e);
 /* The log tells the end of all items of this id. Those that sweeps have closed are removed, and
  * their number is returned. The others stay, as ended. */
 uint32_t queue_table_end_id(struct queue_table *t, const char *id);
-/* The entry at *at or behind it, *at moved behind that; NULL at the end. Begin with 0. Removing the
- * entry is allowed. */
+/* Returns the next entry from *at on, and moves *at behind it. NULL: there is none. *at is 0 at
+ * first. The caller may remove the entry. */
 struct queue_entry *queue_table_next(struct queue_table *t, uint32_t *at);
 
 /* A hash of what a sweep tells about an item. The order of the recipients does not change it. */

@@ -12,10 +12,10 @@
 #include "mailhost/queue/postqueue.h"
 
 #define QUEUE_WIRE_ITEMS_MAX   250u           /* of one command; the cluster takes 300 */
-#define QUEUE_WIRE_MISSING_MAX 400u           /* 500 */
-#define QUEUE_WIRE_EVENTS_MAX  400u           /* 500 */
+#define QUEUE_WIRE_MISSING_MAX 400u           /* the cluster takes 500 */
+#define QUEUE_WIRE_EVENTS_MAX  400u           /* the cluster takes 500 */
 #define QUEUE_WIRE_BYTES       (48u * 1024u)  /* a command is sent when it has so many */
-#define QUEUE_WIRE_BYTES_MAX   (128u * 1024u) /* an item is over 50 KiB at most */
+#define QUEUE_WIRE_BYTES_MAX   (128u * 1024u) /* one item may have a little over 50 KiB */
 
 struct queue_name {
     const char *user, *instance; /* "queue/HOST" */
@@ -28,13 +28,14 @@ struct queue_page {
     bool complete, last;
 };
 
-/* Appended to the pieces of a command. NO_MEMORY, TOO_BIG. */
+/* These append to the pieces of a command. NO_MEMORY, TOO_BIG. */
 enum status queue_wire_item(struct buffer *pieces, const struct postqueue_item *item);
 enum status queue_wire_missing(struct buffer *pieces, const char *id, uint64_t arrival);
-/* Not of MAILLOG_DEFERRED: a sweep tells that. NO_MEMORY, TOO_BIG. */
+/* The event must not be MAILLOG_DEFERRED or MAILLOG_HELD; a sweep reports those. NO_MEMORY,
+ * TOO_BIG. */
 enum status queue_wire_event(struct buffer *pieces, const struct maillog_event *e);
 
-/* An encoded mq.Command, appended to out. NO_MEMORY, TOO_BIG. */
+/* These append an encoded mq.Command to out. NO_MEMORY, TOO_BIG. */
 enum status queue_wire_report(const struct queue_name *name, const struct queue_page *page,
                               struct bytes pieces, struct buffer *out);
 enum status queue_wire_outcome(const struct queue_name *name, const char *position,

@@ -155,7 +155,7 @@ static enum outcome outcome_of(const struct maillog_event *e, const struct shado
     return e->by_smtp || e->kind == MAILLOG_DISCARDED ? OUTCOME_SENT : OUTCOME_STORED;
 }
 
-/* The time of the reading counts. It is never before the event, and needs no time zone. */
+/* An event gets the time at which it is read. That is never too early, and needs no time zone. */
 static bool on_event(struct queue_log *l, const struct maillog_event *e)
 {
     struct spool *s = ((struct capture *)l->arg)->spool;
@@ -211,7 +211,7 @@ static void read_log(struct capture *c)
     }
 }
 
-/* Where the log begins for us, earlier mail is not known. */
+/* Without a stored position, nothing is known about earlier mail. That counts as a gap. */
 static void open_log(struct capture *c, const struct queue_feed *q)
 {
     struct spool *s = c->spool;

@@ -17,7 +17,7 @@
 #include "mailhost/shadow/spool.h"
 
 #define CAPTURE_LIST_MS    1000u /* at least, from one listing to the next */
-#define CAPTURE_LIST_REST  20u   /* times as long as the last one took */
+#define CAPTURE_LIST_REST  20u   /* the rest is so many times as long as the last listing */
 #define CAPTURE_LOG_MS     100u
 #define CAPTURE_VANISH_MS  10000u /* the log may be so late */
 #define CAPTURE_AGAIN_MS   5000u
@@ -30,7 +30,7 @@ struct capture {
     struct problems *problems;
     struct milter_port *port;
     struct door *door;     /* for single files */
-    struct door slow_door; /* its own, for the listings */
+    struct door slow_door; /* a separate one for the listings */
     void (*packed)(struct capture *c, struct shadow *x);
 
     unsigned jobs;
@@ -47,7 +47,7 @@ struct capture {
     uint64_t list_ms;
     uint64_t listed_ms; /* Unix time: the last whole one began then */
     bool has_work;      /* a listed message may lack its file */
-    enum status failed; /* of the last one */
+    enum status failed; /* the result of the last listing */
     struct buffer removals;
     /* The thread has `errand` while `lists` is true. */
     bool lists;
@@ -64,7 +64,8 @@ struct capture {
 
 /* To be called often. instance: the first one, once its settings are known; or NULL. */
 void capture_tick(struct capture *c, const struct queue_feed *instance);
-/* Begins, unless the message has its file or is under way. x->failed tells of a failure. */
+/* Starts to make the shadow, unless the message has its file or is being captured. x->failed
+ * reports a failure. */
 void capture_message(struct capture *c, struct shadow *x);
 /* NO_MEMORY. */
 enum status capture_remove(struct capture *c, const char *id);

@@ -1,5 +1,6 @@
-/* The feed's side of mailhost/helper/queue_door.h. It blocks, so only threads ask. They take turns.
- * The first question, and the first after a failure, gets a new worker from the helper. */
+/* The feed's side of mailhost/helper/queue_door.h. It blocks, so only threads of the pool call it,
+ * one at a time. The first question, and the first after a failure, gets a new worker from the
+ * helper. */
 #ifndef MQ_MAILHOST_SHADOW_DOOR_H
 #define MQ_MAILHOST_SHADOW_DOOR_H
 

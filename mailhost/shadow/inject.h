@@ -29,7 +29,7 @@ struct inject {
     const atomic_bool *canceled;
     /* The answer. */
     bool answered; /* Postfix was there */
-    bool queued;   /* for the recipients that are accepted */
+    bool queued;   /* Postfix has queued it for the accepted recipients */
     char new_id[QUEUE_ID_SIZE];
     char why[TALK_LINE_SIZE]; /* empty: all has worked */
 };

@@ -122,7 +122,7 @@ static struct intake_file *begin_file(struct intake *in, struct shadow *x, const
     return f;
 }
 
-/* A file that is not taken is named with its last piece. */
+/* If the intake does not take a file, it says so when the last piece comes. */
 static bool take_piece(struct intake *in, const Mq__ShadowPiece *p, struct answer *a)
 {
     if (p->size == 0 || p->size > SPOOL_FILE_MAX || p->offset + p->data.len > p->size) {
@@ -192,7 +192,7 @@ static bool take_note(struct intake *in, const Mq__ShadowWord *w, const Mq__Shad
     return true;
 }
 
-/* A feed that is killed may have sent a file that it never got to accept. */
+/* A feed that was killed may have sent the file of a message that it never accepted. */
 static void find_vanished(struct intake *in, uint64_t spool_id)
 {
     struct spool *s = in->spool;

@@ -23,12 +23,12 @@ struct intake {
     struct connection *connection;
     uint32_t connections;
     struct intake_file files[2 * MIRROR_SLOTS]; /* those of the last connection may still sync */
-    enum status failed;                         /* the last file, until again_ms */
+    enum status failed;                         /* why the last file failed; holds until again_ms */
     uint64_t again_ms;
     uint64_t stop_line; /* of the notes; the answers wait for it */
     unsigned answers_owed;
     /* What the partner has said: */
-    bool whole, complete; /* complete: this host had all its accepted mail at its last word */
+    bool whole, complete; /* complete: at its last word, this host had all its accepted mail */
     bool replayed;
     uint64_t protected_ms, takeover;
     uint64_t heard_ms;   /* Unix time; 0: not since the start */

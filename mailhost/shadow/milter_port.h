@@ -1,7 +1,7 @@
 /* Serves the connections of Postfix to our milter (milter.h). A handle.
  *
- * A question waits until judge() has decided it, which is asked in each turn of the loop. If
- * Postfix closes the connection before, nobody is told: only its queue shows what it has done. */
+ * A question waits until judge() has decided it. The port calls judge() in each turn of the loop.
+ * If Postfix closes the connection before, only its queue shows what it has done. */
 #ifndef MQ_MAILHOST_SHADOW_MILTER_PORT_H
 #define MQ_MAILHOST_SHADOW_MILTER_PORT_H
 
@@ -18,7 +18,7 @@ struct milter_port {
 };
 
 void milter_port_init(struct milter_port *p);
-/* Takes the bound socket. It must not be open, and the loop must have run on since it was. */
+/* Takes the bound socket. The port must be closed, and the loop must have finished that close. */
 bool milter_port_open(struct milter_port *p, uv_loop_t *loop, int fd);
 void milter_port_turn(struct milter_port *p);
 /* Ends all connections, too. */

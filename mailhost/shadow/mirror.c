@@ -18,7 +18,7 @@
 #define WORD_OUTCOMES     512u
 #define WORD_TAKEN        1000u
 #define WINDOW_WORDS      64u /* without an answer */
-#define WINDOW_BULK_WORDS 12u /* the same for later pieces of a file, so that they fill no link */
+#define WINDOW_BULK_WORDS 12u /* for later pieces of a file, so that they do not fill the link */
 #define DISK_BYTES_PER_MS 20000u
 #define TICK_MS_MAX       100u
 
@@ -107,7 +107,7 @@ static void fill_slots(struct mirror *m)
     }
 }
 
-/* Those for which clients wait stand at the front, in their order. */
+/* Shadows for which a client waits stay at the front, in their order. */
 void mirror_send(struct mirror *m, struct shadow *x)
 {
     struct list *before = m->unsent.next;

@@ -27,7 +27,7 @@ struct mirror_slot {
     struct block *packed;  /* NULL: a thread reads it */
     char message_id[MESSAGE_ID_MAX + 1];
     uint32_t sent;
-    uint64_t word, waited_ms; /* that had its last piece; since the answer to that word */
+    uint64_t word, waited_ms; /* the word with its last piece; the time since the answer to it */
     uv_work_t work;
     struct block *read;
     enum status status;
@@ -49,14 +49,14 @@ struct mirror {
     uint64_t ticked_ms, dial_ms, word_ms;
     /* Of this connection: */
     uint64_t words, answers;
-    uint64_t whole_word, stop_word; /* the first that has said so; 0: none has */
+    uint64_t whole_word, stop_word; /* the first word with that flag; 0: none yet */
     uint64_t told_takeover;
     struct buffer taken; /* IDs that are not told yet */
     uint64_t taken_of;   /* the order for which they were collected */
 };
 
 void mirror_start(struct mirror *m);
-/* A client waits for this shadow. */
+/* Queues the shadow for the partner. It goes first if a client waits for it. */
 void mirror_send(struct mirror *m, struct shadow *x);
 void mirror_turn(struct mirror *m);
 void mirror_tick(struct mirror *m);

@@ -14,7 +14,7 @@ struct reader {
     struct queue_file *file;
     struct buffer *text;
     enum place place;
-    bool continues; /* the last line */
+    bool continues; /* the next record continues the last line */
     struct queue_recipient next;
     struct bytes redirect;
 };

@@ -19,7 +19,7 @@ struct queue_recipient {
     struct bytes address;
     struct bytes original; /* ORCPT (RFC 3461), not as xtext */
     unsigned notify;       /* bits: NEVER, SUCCESS, DELAY, FAILURE */
-    bool marked;           /* as done */
+    bool marked;           /* Postfix has marked it as done */
 };
 
 struct queue_file {
@@ -27,7 +27,7 @@ struct queue_file {
     unsigned returns;    /* RET: 1 is FULL, 2 is HDRS */
     struct bytes filter; /* the content filter that it has still to pass */
     bool eight_bit;
-    /* After a REDIRECT there is one. */
+    /* After a REDIRECT there is only one recipient. */
     struct queue_recipient *recipients;
     size_t recipients_n;
     char message_id[MESSAGE_ID_MAX + 1]; /* visible ASCII, without its brackets */

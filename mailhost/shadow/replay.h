@@ -1,5 +1,5 @@
-/* Gives Postfix what a lost host or a lost store has taken with it. A handle; replay_plan.h decides
- * for each recipient.
+/* Gives Postfix the mail that was lost with a host or a store. A handle; replay_plan.h decides for
+ * each recipient.
  *
  *   an order     takes over the waiting shadows of the partner
  *   a loss       of a user's store (spool_lose) brings up the delivered shadows of both hosts
@@ -54,7 +54,7 @@ struct replay {
 
     uint64_t ordered_ms;     /* loop time; the homes must have been read since then */
     uint64_t announced;      /* the last order whose shadows are all read, and noted as taken */
-    uint64_t line;           /* of the notes, for that */
+    uint64_t line;           /* the notes have that order when they have synced this line */
     struct list first, rest; /* shadows that can go on now */
     uint64_t passes, passed_version;
     uint64_t left, total, unloaded;
@@ -85,7 +85,7 @@ void replay_pass(struct replay *r);
 void replay_turn(struct replay *r);
 /* Has all work of the last order and of each loss ended? */
 bool replay_has_ended(const struct replay *r);
-/* May mail be replayed for this user yet? Stranded mail must wait so long. */
+/* May mail still be replayed for this user? Stranded mail must wait until then. */
 bool replay_is_due(struct replay *r, const char *user);
 /* Set `stopping` first, and wait for `running` to be 0: a lane that is cut off may double its
  * message. The memory stays until the loop has run out. */

@@ -15,8 +15,9 @@ bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t pro
            (shadow_waits(x) || x->state_ms + REPLAY_CLOCKS_MS >= protected_ms);
 }
 
-/* A time after the loss proves nothing, because a dying store may go on answering 250. Only without
- * a user, for whom we could look, there is such a bound. */
+/* A delivery after the loss proves nothing, because a dying store may go on answering 250. So the
+ * time of the delivery has an upper bound only if the address has no known user, whose mailbox
+ * could be searched. */
 static bool may_be_lost(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
 {
     return f->lost_ms != 0 && at_ms + REPLAY_CLOCKS_MS >= f->safe_ms &&

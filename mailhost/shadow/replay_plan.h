@@ -8,7 +8,7 @@
 #define REPLAY_CLOCKS_MS 2000u    /* by which the clocks of a host and a node may differ */
 #define REPLAY_LATE_MS   60000u   /* a dying host may still send shadows for so long */
 #define REPLAY_ORDER_MS  3600000u /* an order takes no mail that is so much younger */
-#define REPLAY_LOOKS     3u       /* that fail, before the mail is replayed without one */
+#define REPLAY_LOOKS     3u       /* after so many failed looks the mail is replayed without one */
 
 /* Does this order for the partner take over this shadow? It also takes back what the partner had
  * taken from us. protected_ms: what has ended before is safe, with its bounces. */

@@ -7,9 +7,9 @@
 #include "base/list.h"
 #include "mailhost/base/queue_id.h"
 
-#define SHADOW_SAFE_MS      300000u            /* that the safe times must be past the end */
+#define SHADOW_SAFE_MS      300000u            /* both safe times must be so far past its end */
 #define SHADOW_KEPT_MS      172800000u         /* at most, after the end */
-#define SHADOW_TAKEN_MS     (30ull * 86400000) /* so long the old host may take to return */
+#define SHADOW_TAKEN_MS     (30ull * 86400000) /* the old host may take so long to return */
 #define SHADOW_ADDRESS_SIZE 321u
 #define SHADOW_NOTES_MAX    100000u
 
@@ -25,7 +25,7 @@ enum shadow_state {
     SHADOW_STATES
 };
 
-/* A note only rises. */
+/* The outcome of a note can only rise. */
 enum outcome {
     OUTCOME_NONE,
     OUTCOME_DEFERRED,
@@ -48,14 +48,14 @@ struct note { /* of one recipient */
     struct home_user *user;
 };
 
-/* The disk has these. */
+/* The notes on the disk have these flags. */
 enum shadow_flag {
     SHADOW_MIRRORED = 1,  /* the partner has its file */
     SHADOW_LISTED = 2,    /* a list of the queue has had it */
     SHADOW_ALARMS = 4,    /* it has vanished, and was accepted for certain */
-    SHADOW_TAKEN = 8,     /* over from the partner */
-    SHADOW_COPIED = 16,   /* the trace has that step */
-    SHADOW_WAS_HELD = 32, /* when it last was in the queue */
+    SHADOW_TAKEN = 8,     /* this host has taken it over from the partner */
+    SHADOW_COPIED = 16,   /* the trace has the step TRACE_COPIED */
+    SHADOW_WAS_HELD = 32, /* it was on hold when it was last in the queue */
     SHADOW_GIVEN = 64     /* the partner has taken it over, and may not have replayed it yet */
 };
 
@@ -72,7 +72,7 @@ struct shadow {
     struct note *notes; /* sorted by address */
     uint32_t notes_n;
     bool in_store;  /* a note says that a mail store may have it */
-    unsigned users; /* threads and transfers. It does not go meanwhile */
+    unsigned users; /* threads and transfers; it is not removed while there are any */
     /* For capture.h: */
     bool captures, writes;
     enum status failed;
@@ -80,7 +80,7 @@ struct shadow {
     char *message_id;     /* the same */
     uint64_t asked_ms, again_ms, seen_ms;
     uint32_t seen; /* the last listing, or the last connection of the partner, that has named it */
-    bool asks;     /* for mirror.h: the next note */
+    bool asks;     /* for mirror.h: its next note asks whether the partner has the file */
     /* For replay.h: */
     bool loaded, replays;
     uint64_t judged; /* spool->version at which nothing was left to do */
@@ -88,7 +88,8 @@ struct shadow {
 
 /* The form in which notes have the address of a queue file, or that of the log, which is quoted. */
 void shadow_address(struct bytes address, bool quoted, char out[SHADOW_ADDRESS_SIZE]);
-/* NULL: there is none. With `adds` only if there is no room. Valid until the next one is added. */
+/* NULL: there is no such note, or with `adds` no room for it. The pointer is valid until the next
+ * note is added. */
 struct note *shadow_note(struct shadow *s, const char *address, bool adds);
 
 static inline bool shadow_waits(const struct shadow *s)

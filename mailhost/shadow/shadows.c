@@ -15,7 +15,7 @@
 #define ASKED_MS      1000u /* a question that was open so recently is still under way */
 #define ROOM_BYTES    (64u * 1024u)
 #define LOSS_AGAIN_MS 10000u
-#define COMPLAINT_MS  10000u /* so long a message may lack its shadow before that is a problem */
+#define COMPLAINT_MS  10000u /* a message may lack its shadow so long before that is a problem */
 
 static uint64_t now_ms(const struct shadows *s)
 {
@@ -182,7 +182,8 @@ void shadows_settings(struct shadows *s, const Mq__FeedAnswer *a, uint64_t sent_
     snprintf(s->allowed, sizeof(s->allowed), "%s", list);
 }
 
-/* Only an order of the nodes lets the partner remove mail here, and only mail of before. */
+/* The partner may remove mail here only after an order of the nodes, and only mail that this order
+ * can cover. */
 static void remove_taken(struct shadows *s)
 {
     struct intake *in = &s->intake;
@@ -305,7 +306,8 @@ static void on_checked(uv_work_t *w, int canceled)
     buffer_deinit(&s->plan.changes);
 }
 
-/* The promise must end with the edit, and not a minute later. */
+/* An edit of Postfix's settings may end the protection. So they are checked at once, and not a
+ * minute later. */
 static void look_for_edits(struct shadows *s)
 {
     uint64_t ns = 0;
@@ -422,8 +424,8 @@ static void say_problems(struct shadows *s, const struct counts *c)
                 (struct problem_facts){.numbers = {s->emergency_until_ms}});
 }
 
-/* Mail that has come and gone shows only in the log. While that cannot be trusted, or Postfix may
- * pass our milter by, nothing is known. */
+/* Mail that has come and gone shows only in the log. While the log cannot be trusted, or the
+ * settings of Postfix are not checked yet, nothing counts as protected. */
 static void sum_up(struct shadows *s, const struct counts *c)
 {
     Mq__HostShadows *m = &s->status;

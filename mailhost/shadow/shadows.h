@@ -17,7 +17,7 @@
 
 #define SHADOWS_PASS_MS    500u
 #define SHADOWS_ANSWER_MS  25000u /* for a message; Postfix waits 30 s */
-#define SHADOWS_QUORUM_MS  2000u  /* that a client waits for the quorum */
+#define SHADOWS_QUORUM_MS  2000u  /* a client waits so long for the quorum */
 #define SHADOWS_ASK_MS     300u   /* between two questions to the quorum */
 #define SHADOWS_CHECK_MS   60000u /* between two looks at the settings of Postfix */
 #define SHADOWS_RECHECK_MS 5000u  /* instead, while they do not fit */
@@ -26,11 +26,11 @@
 
 struct verdict_facts {
     bool requires;
-    enum status failed; /* the own shadow */
+    enum status failed; /* why this host's own shadow has failed */
     bool synced, mirrored;
-    bool silent;       /* the partner */
+    bool silent;       /* the partner is silent */
     bool may_be_alone; /* by the quorum, or by a partner that has stopped */
-    bool refused;      /* the quorum has had its time for that */
+    bool refused;      /* the quorum has not allowed that in time */
     bool late;
 };
 enum shadows_verdict { SHADOWS_WAIT, SHADOWS_ACCEPT, SHADOWS_DEFER };
@@ -62,11 +62,11 @@ struct shadows {
     /* What the nodes have said: */
     uint64_t settings_ms, settings_version;
     struct queue_order own_order, partner_order;
-    bool recorded;               /* as alone */
+    bool recorded;               /* the record has this host as alone */
     uint64_t emergency_until_ms; /* Unix time */
     char allowed[SETTING_TEXT_MAX];
     /* To be alone: */
-    bool granted, ends; /* ends: the question under way */
+    bool granted, ends; /* ends: the question under way would end the time alone */
     struct call call;
     uint64_t ask_ms;
     /* The settings of Postfix. The thread has `plan` and `planned` while `checks` is true. */
@@ -86,7 +86,7 @@ void shadows_turn(struct shadows *s);
 void shadows_tick(struct shadows *s);
 /* The nodes have answered a status that left at sent_ms. */
 void shadows_settings(struct shadows *s, const Mq__FeedAnswer *a, uint64_t sent_ms);
-/* May Postfix start? It has been asked since this time. */
+/* May Postfix start? The question has been open since since_ms. */
 bool shadows_are_cleared(const struct shadows *s, uint64_t since_ms);
 /* The user's last store has lost all mail since safe_ms. generation: as in struct spool_user. The
  * same loss may be told again. Returns true when the disk has it. */

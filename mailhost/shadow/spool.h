@@ -28,13 +28,13 @@ struct spool_user {
     uint64_t safe_ms;    /* this store has what was delivered before */
     uint64_t generation; /* of the home that a failover gave; 0: a repair brings the mail back */
     uint64_t changed_ms;
-    uint64_t line;          /* of the notes, which has the loss */
+    uint64_t line;          /* the line of the notes that has the loss */
     uint64_t waits;         /* for replay.h: the last pass that has found work for this user */
     struct buffer replayed; /* queue IDs, each with a blank before it */
     char name[];
 };
 
-/* The file of the notes has these. */
+/* The file of the notes keeps these fields. */
 struct spool_head {
     uint64_t id, partner_id; /* of the two spools */
     uint64_t gap_ms;         /* mail of before this time may be missing here */
@@ -58,11 +58,11 @@ struct spool {
     struct shadow *buckets[SPOOL_BUCKETS];
     struct spool_user *users[SPOOL_BUCKETS / 16];
     struct list all;    /* the oldest first */
-    struct list untold; /* own ones of which the partner lacks news */
+    struct list untold; /* own shadows with news that the partner lacks */
     uint64_t n, files[SIDES], bytes, raw_bytes, disk_bytes;
     uint64_t free_bytes; /* of the disk, beyond the tenth that must stay free */
     uint64_t version;    /* rises with each loss of a user */
-    uint64_t lost_ms;    /* of the last one */
+    uint64_t lost_ms;    /* of the last loss */
     uint64_t evicted_ms; /* the last end of a shadow that went too early */
 };
 
@@ -81,7 +81,7 @@ void spool_deinit(struct spool *s);
 
 struct spool_name spool_name(const struct shadow *x);
 struct shadow *spool_find(const struct spool *s, enum side side, const char *id);
-/* Finds it, or adds one that waits. NULL: the ID is none, or there is no room. */
+/* Finds the shadow, or adds one that waits. NULL: the ID is not valid, or there is no room. */
 struct shadow *spool_add(struct spool *s, enum side side, const char *id);
 /* OK, or NO_SPACE. */
 enum status spool_room(const struct spool *s, uint64_t bytes);
@@ -100,7 +100,7 @@ void spool_drop_file(struct spool *s, struct shadow *x);
 /* After a change of s->head. Returns the number that s->file.synced reaches with it. */
 uint64_t spool_save_head(struct spool *s);
 
-/* NULL: there is none. With `adds` only without memory. */
+/* NULL: there is no such user, or with `adds` no memory for it. */
 struct spool_user *spool_user(struct spool *s, const char *name, bool adds);
 void spool_lose(struct spool *s, struct spool_user *u, uint64_t lost_ms, uint64_t safe_ms,
                 uint64_t generation);

@@ -18,7 +18,7 @@
 #define DAY_MS        86400000u
 #define WRITE_MS      500u
 #define WAITING_MAX   (16u * 1024u * 1024u)
-#define DAYS_DOWN_MAX 60u /* so far back it removes old files */
+#define DAYS_DOWN_MAX 60u /* old files are removed up to so many days back */
 #define IDS_MAX       16u /* of one message */
 
 enum { AT, STORE, ID, STEP, ADDRESS, OTHER, FIELDS };

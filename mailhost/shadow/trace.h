@@ -13,7 +13,7 @@
 #define TRACE_DAY_BYTES_MAX (512u * 1024u * 1024u)
 #define TRACE_ROWS_MAX      100u
 #define TRACE_ANSWER_BYTES  (14u * 1024u) /* a status has little room */
-#define TRACE_ANSWER_MS     3000u         /* so long each status has the answer */
+#define TRACE_ANSWER_MS     3000u         /* each status repeats the answer for so long */
 
 struct trace_search {
     uint64_t number;
