@@ -247,7 +247,6 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         u->tried = 0;
         lookup_answered(&u->lookups[u->node].lookup, &u->socket.tcp);
         u->silent = 0;
-        u->connections++;
         u->backoff_ms = UPLINK_BACKOFF_MIN_MS;
         u->up(u);
     }

@@ -61,8 +61,7 @@ struct uplink {
     struct uplink_node lookups[SETTING_LIST_MAX]; /* one for each of `nodes` */
     uint64_t backoff_ms, opened_ms;
     unsigned silent;
-    bool has_answered;    /* the present node has answered a request */
-    uint64_t connections; /* for the status line */
+    bool has_answered; /* the present node has answered a request */
     unsigned open_handles;
     char why[256];
     char read_buffer[64 * 1024];

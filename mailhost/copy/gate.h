@@ -76,7 +76,6 @@ struct gate {
     struct refused_lines refused_lines;
     struct prune_seen seen;
     uint64_t kept_total; /* deleted messages that this store has kept */
-    bool stopping;
 };
 
 /* Listens at [copy] listen, and opens the file of prune_seen. INVALID, or another error of

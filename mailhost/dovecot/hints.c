@@ -98,7 +98,6 @@ static void take_requests(struct hint_connection *c)
         }
     }
     if (!c->closing && s != STATUS_BUSY) {
-        h->refused++;
         connection_close(c);
     }
 }
@@ -143,7 +142,6 @@ static bool take_connection(struct acceptor *a)
         return false;
     }
     if (h->connections_n == HINTS_CONNECTIONS_MAX) {
-        h->refused++;
         connection_close(least_useful(h));
     }
     c->hints = h;
@@ -157,7 +155,6 @@ static bool take_connection(struct acceptor *a)
     h->connections_n++;
     if (uv_accept(&a->stream, &c->stream) != 0 ||
         uv_read_start(&c->stream, on_alloc, on_read) != 0) {
-        h->refused++;
         connection_close(c);
     } else if (!h->local) {
         uv_timer_start(&c->idle, on_idle, HINTS_IDLE_MS, HINTS_IDLE_MS);

@@ -27,7 +27,7 @@ struct hints {
     bool local; /* a unix socket */
     struct list connections;
     uint32_t connections_n;
-    uint64_t requests, refused;
+    uint64_t requests;
     void (*user)(struct hints *h, const struct hint *hint);
     void *arg;
 };

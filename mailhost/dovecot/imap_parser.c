@@ -521,7 +521,6 @@ static void take_list(struct cursor *c, struct imap_list *l)
         }
         l->subscribed = l->subscribed || imap_bytes_is(flag, "\\Subscribed");
         l->nonexistent = l->nonexistent || imap_bytes_is(flag, "\\NonExistent");
-        l->noselect = l->noselect || imap_bytes_is(flag, "\\Noselect");
         if (!next_is(c, ')')) {
             expect(c, ' ');
         }

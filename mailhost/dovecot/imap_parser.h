@@ -90,7 +90,7 @@ struct imap_status {
 struct imap_list {
     struct bytes name; /* modified UTF-7 */
     char separator;    /* 0 = none */
-    bool subscribed, nonexistent, noselect;
+    bool subscribed, nonexistent;
 };
 
 struct imap_namespaces {

@@ -541,7 +541,7 @@ static enum pull_event take_list_line(struct imap_pull *p, const struct imap_lis
         p->subscriptions = s;
     }
     p->subscriptions[p->subscriptions_n++] =
-        (struct pull_subscription){XXH3_64bits(l->name.data, l->name.size), true};
+        (struct pull_subscription){XXH3_64bits(l->name.data, l->name.size)};
     return PULL_MORE;
 }
 

@@ -94,7 +94,6 @@ struct pull_page {
 
 struct pull_subscription { /* of LIST */
     uint64_t name_hash;
-    bool subscribed;
 };
 
 enum pull_event {

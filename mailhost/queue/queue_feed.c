@@ -501,7 +501,6 @@ static bool on_item(struct postqueue *p, const struct postqueue_item *item)
     struct queue_feed *q = p->arg;
     uint64_t content = queue_content_of(item);
     struct queue_entry *e = queue_table_find(&q->table, item->id, item->arrival);
-    q->counters.items++;
     tally(&q->listing, item);
     if (e != NULL && e->content == content && e->missing == 0 && !e->gone && !e->ended) {
         e->seen = q->sweep;

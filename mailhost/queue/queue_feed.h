@@ -76,7 +76,7 @@ enum queue_ask {
 };
 
 struct queue_counters {
-    uint64_t sweeps, incomplete, items, changed, missing, events, deferred, loads;
+    uint64_t sweeps, incomplete, changed, missing, events, deferred, loads;
 };
 
 struct queue_tally { /* of a listing */
