@@ -1,10 +1,7 @@
 #include "mailhost/trial.h"
 
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "base/clock.h"
 #include "base/text.h"
 #include "mailhost/base/postconf.h"
 #include "mailhost/base/talk.h"

@@ -8,7 +8,6 @@
 
 #include "base/hash.h"
 #include "base/log_line.h"
-#include "base/must.h"
 #include "mailhost/helper/doveadm_command.h"
 #include "proto/net/loop.h"
 #include "proto/words.h"

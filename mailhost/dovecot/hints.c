@@ -1,14 +1,12 @@
 #include "mailhost/dovecot/hints.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/log_line.h"
 #include "base/must.h"
 #include "mailhost/base/local_address.h"
 

@@ -6,8 +6,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/must.h"
-
 #define KEPT_OF_TOO_LONG 64u /* what is kept of a response over the maximum */
 #define KEPT_OF_TAIL     16u
 #define LITERAL_MARK_MAX 13u /* {1234567890+} */

@@ -2,7 +2,6 @@
  * additions do not matter. */
 #include "mailhost/dovecot/listing.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

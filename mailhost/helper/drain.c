@@ -3,7 +3,6 @@
 #include "mailhost/helper/drain.h"
 
 #include <search.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>

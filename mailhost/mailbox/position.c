@@ -1,7 +1,6 @@
 #include "mailhost/mailbox/position.h"
 
 #include "base/clock.h"
-#include "base/log_line.h"
 #include "base/must.h"
 
 struct clean_sweep {

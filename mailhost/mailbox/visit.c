@@ -9,7 +9,6 @@
 
 #include "base/clock.h"
 #include "base/log_line.h"
-#include "base/must.h"
 #include "base/text.h"
 #include "mailhost/mailbox/visit_internal.h"
 #include "mailhost/dovecot/doveadm.h"

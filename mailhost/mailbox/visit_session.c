@@ -3,7 +3,6 @@
 #include "mailhost/mailbox/visit_internal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/log_line.h"

@@ -1,7 +1,6 @@
 #include "mailhost/shadow/mirror.h"
 
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
