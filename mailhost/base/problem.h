@@ -14,7 +14,7 @@
 #include "proto/words.h"
 
 #define PROBLEMS_MAX        16u
-#define PROBLEM_OBJECT_SIZE 256u /* a longer one is cut, and only the rest is compared */
+#define PROBLEM_OBJECT_SIZE 256u /* a longer one is cut, also for comparisons */
 #define PROBLEM_NAME_SIZE   200u
 
 /* The parameters, in the order of the sentence. A name is borrowed for the call. */

@@ -143,7 +143,7 @@ struct copy_facts {
     bool held;                      /* deletions wait for an administrator, or for the other copy */
     bool lacks;                     /* the copy has lacked mail for SCHEDULE_SETTLE_MS */
     bool surplus;                   /* the copy has mail that the home has deleted */
-    bool strays, old_strays;        /* it has mail that the home never reported; old: settled */
+    bool strays, old_strays;        /* it has mail that the home never reported; old: for long */
     bool diverged;                  /* it has other mail than the home under one UID */
     struct repair_progress ordered; /* by an administrator */
 };
@@ -206,8 +206,7 @@ void schedule_forget_state(struct copy_user *u);
 /* To be called often, and before schedule_has_run() and schedule_next_run(). */
 void schedule_tick(struct schedule *s, uint64_t now_ms);
 bool schedule_has_run(const struct schedule *s, unsigned runs_max);
-/* Call this only if schedule_has_run(). If out_run->probes is set, the caller fills in the
- * probe. */
+/* Call this only if schedule_has_run(). With out_run->probes, the caller fills in the probe. */
 struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint64_t now_ms,
                                     struct run *out_run);
 /* NULL: no check is due. */

@@ -162,8 +162,7 @@ static void send_find(struct imap_pull *p)
     }
 }
 
-/* If the search found no message, this asks for all remaining UIDs, because VANISHED may name
- * some. */
+/* If the search found no message, this still asks for the rest: VANISHED may name some UIDs. */
 static void send_fetch_sizeless(struct imap_pull *p)
 {
     uint32_t first = p->sizeless_first >= p->position ? p->sizeless_first : 0;
