@@ -1,10 +1,9 @@
-/* clusterctl: see program.h. */
 #include "ctl/program.h"
 
 #include <signal.h>
 
 int main(int argc, char **argv)
 {
-    (void)signal(SIGPIPE, SIG_DFL); /* a reader that went away ends us without a word */
+    (void)signal(SIGPIPE, SIG_DFL); /* end silently when the reader closes the pipe */
     return ctl_main(argc, argv, stdout, stderr);
 }

@@ -7,7 +7,7 @@
 #include "ctl/cli/time_limit.h"
 
 #define LIVE_MS_MAX 300
-#define HARD_MS_MAX 1000 /* with a resolver that blocks: then nothing is offered */
+#define HARD_MS_MAX 1000 /* the process then ends, and offers nothing */
 
 enum status run_completion(struct ctl *c)
 {
@@ -76,7 +76,7 @@ static void list(void *arg, enum complete_kind kind,
     }
 }
 
-/* The configuration that the line being typed names. */
+/* Uses the --config of the line that is being completed. */
 static void take_config(struct ctl *c)
 {
     for (unsigned i = 0; i + 1 < c->arguments.args_n; i++) {

@@ -1,4 +1,4 @@
-/* Everything here is read from rows; no command is known by name. */
+/* All texts come from the tables. This file knows no command by name. */
 #include "ctl/help.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* --help, from the table of commands: of the tool, of a noun with its verbs, of one command. */
+/* Prints the help for the tool, for a noun or for one command, from the table of commands. */
 #ifndef MQ_CTL_HELP_H
 #define MQ_CTL_HELP_H
 

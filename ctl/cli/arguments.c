@@ -11,7 +11,7 @@ struct parsing {
     const char *words[ARGUMENTS_MAX];
     unsigned words_n;
     uint64_t given;      /* a bit for each row of option_rows */
-    const char *unknown; /* the first flag that no row has: told when the command is known */
+    const char *unknown; /* the first unknown flag; reported after the command */
     struct options options;
 };
 
@@ -70,7 +70,7 @@ static enum status value_set(const struct option_row *row, const char *value, st
     return STATUS_INTERNAL;
 }
 
-/* The command's own flags and the global ones are likelier than those of others. */
+/* Suggests the command's own flags and the global ones first, because they are more likely. */
 static enum status flag_unknown(const struct command *c, const char *flag, struct error *e)
 {
     char word[SUGGESTION_WORD_MAX + 1];
@@ -151,7 +151,7 @@ static enum status split(struct parsing *p, int argc, char **argv, struct error 
 
 /* ---- commands ---- */
 
-/* How many words of the line are the command's; 0 = it is another command. */
+/* Returns the number of the command's words, or 0 if the line names another command. */
 static unsigned words_match(const struct command *c, const struct parsing *p)
 {
     const char *at = c->words;

@@ -1,5 +1,5 @@
-/* The command line: words of a command, its arguments, flags anywhere between them. Pure.
- * It fails with INVALID and a suggestion, or TOO_BIG. Nothing is guessed or abbreviated. */
+/* Parses the command line: the words of a command, its arguments, and flags anywhere between them.
+ * Pure. The parser accepts no abbreviation, and suggests the nearest word for a wrong one. */
 #ifndef MQ_CTL_CLI_ARGUMENTS_H
 #define MQ_CTL_CLI_ARGUMENTS_H
 
@@ -13,7 +13,7 @@
 
 struct arguments {
     const struct command *command; /* NULL: help was asked for without one */
-    const struct noun *noun;       /* of which help was asked for, without a verb; else NULL */
+    const struct noun *noun;       /* for "help NOUN"; else NULL */
     const char *args[ARGUMENTS_MAX];
     unsigned args_n;
     struct options options;
@@ -21,7 +21,7 @@ struct arguments {
 
 /* Fails with INVALID, TOO_BIG or INTERNAL. */
 enum status arguments_parse(int argc, char **argv, struct arguments *out_a, struct error *e);
-/* How a line that cannot be parsed wants to be told so: output and nagios. */
+/* Reads only -o and --nagios, so that the error about a wrong command line has the right format. */
 void arguments_wish(int argc, char **argv, struct options *out_o);
 
 #endif

@@ -1,4 +1,4 @@
-/* Questions to a row of the table of commands (commands.c). */
+/* Reads the rows of the table of commands (ctl/commands.c). */
 #include <limits.h>
 #include <string.h>
 

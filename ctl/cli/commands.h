@@ -20,7 +20,7 @@
 struct ctl;
 
 enum command_mark {
-    COMMAND_NEEDS_LEADER = 1, /* of some shard: nothing to be had from a minority */
+    COMMAND_NEEDS_LEADER = 1, /* it needs a quorum */
     COMMAND_DANGEROUS = 2,    /* plan, hash or confirmation, and a reason */
     COMMAND_OFFLINE = 4,      /* talks to no node and needs no configuration */
     COMMAND_HIDDEN = 8,       /* for programs and tests: in no list, page or completion */
@@ -28,7 +28,7 @@ enum command_mark {
     /* The command may run until it is stopped, and then calls ctl_endless. --timeout applies to
      * each request. */
     COMMAND_ENDLESS = 32,
-    COMMAND_TABLE = 64, /* its answer has a table: there is something to say with -o csv */
+    COMMAND_TABLE = 64, /* its answer has a table, so -o csv works */
 };
 
 struct example {
@@ -51,7 +51,7 @@ struct command {
     enum status (*run)(struct ctl *c);
 };
 
-struct noun { /* one that has verbs */
+struct noun { /* a first word that several commands share */
     const char *name;
     const char *summary;
     const char *text;
@@ -67,7 +67,7 @@ struct group { /* of the daily commands, which --help shows */
     "Dangerous: at a terminal it shows its plan and asks. For scripts, --plan shows the plan and " \
     "a hash. --apply HASH --reason TEXT carries it out, if nothing has changed since. --confirm "  \
     "NAME --reason TEXT does both at once. NAME is the first argument, or else the store."
-/* What a beginner has to know for the others. */
+/* The help explains these terms before it lists the commands. */
 #define COMMAND_WORDS_TEXT                                                                       \
     "A node is one mailquorumd. The nodes keep a record of the mail of all sites. A shard is a " \
     "group of users whose record is kept together; one node leads it. A feed (mailfeed) runs "   \
@@ -80,20 +80,20 @@ extern const size_t nouns_n;
 extern const struct group daily[];
 extern const size_t daily_n;
 
-/* Size of the first word of its words. */
+/* The bytes of the command's first word. */
 size_t command_noun_size(const struct command *c);
 /* No command before it in the table begins with the same noun. */
 bool command_begins_noun(const struct command *c);
 bool command_has_noun(const struct command *c, const char *noun, size_t size);
 /* NULL when no noun with verbs has this name. */
 const struct noun *noun_find(const char *name, size_t size);
-/* The flag is one of its own. c may be NULL. */
+/* True if the command's row lists this flag. c may be NULL. */
 bool command_takes(const struct command *c, const struct option_row *row);
-/* How many arguments it takes, by its args; max UINT_MAX for a list. */
+/* Counts the arguments in c->args. *out_max is UINT_MAX if the last one may repeat. */
 void command_args_range(const struct command *c, unsigned *out_min, unsigned *out_max);
-/* The n-th word of its args without brackets and dots, size in *out_size; NULL beyond the last. */
+/* Returns word n of c->args without brackets and dots, or NULL if there is no such word. */
 const char *command_arg(const struct command *c, unsigned n, size_t *out_size);
-/* Calls each() for every exit code it may end with, lowest first. */
+/* Calls each() for every exit code of the command, the lowest first. */
 void command_each_exit(const struct command *c, void (*each)(void *arg, enum exit_code code),
                        void *arg);
 

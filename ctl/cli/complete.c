@@ -1,4 +1,4 @@
-/* Walks the words as the parser does, but forgives: what it does not know it steps over. */
+/* Reads the words as the parser does, but skips those that it does not know. */
 #include "ctl/cli/complete.h"
 
 #include <stdbool.h>
@@ -48,7 +48,7 @@ static void offer_settings(const struct offer *o)
     }
 }
 
-/* What a value is, is said by its name in the table. */
+/* `what` is the name of the value in the table, such as FILE. It decides what is offered. */
 static void offer_value(const struct offer *o, const char *what, size_t size,
                         const struct complete_names *names)
 {
@@ -140,7 +140,7 @@ static const struct command *command_of(const struct line *l, unsigned *out_word
     return found;
 }
 
-/* The next word of each command that the line may still become; each once. */
+/* Offers the next word of each command that still matches, each word once. */
 static void offer_words(const struct offer *o, const struct line *l)
 {
     const char *last = "";

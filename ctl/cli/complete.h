@@ -23,7 +23,7 @@ struct complete_names { /* where live names come from */
 /* `words` are the words after the program's name. The last one is being typed and may be empty.
  * Writes one line for each candidate: "candidate TAB description". `names` may be NULL. */
 void complete(const char *const *words, unsigned n, const struct complete_names *names, FILE *out);
-/* The script that a shell loads; INVALID for a shell it does not know. */
+/* Prints the script that a shell loads. Fails with INVALID for an unknown shell. */
 enum status complete_script(const char *shell, FILE *out, struct error *e);
 
 #endif

@@ -1,4 +1,3 @@
-/* Statuses as exit codes. */
 #include "ctl/cli/exit_code.h"
 
 const struct exit_row exit_rows[] = {

@@ -1,4 +1,4 @@
-/* What clusterctl's exit code says, for scripts. Never renumbered. */
+/* The exit codes of clusterctl. Scripts depend on them, so a number never changes. */
 #ifndef MQ_CTL_CLI_EXIT_CODE_H
 #define MQ_CTL_CLI_EXIT_CODE_H
 
@@ -32,7 +32,6 @@ extern const struct exit_row exit_rows[]; /* every code, lowest first */
 extern const size_t exit_rows_n;
 const char *exit_text(enum exit_code code);
 
-/* Of a call that did not end well. */
 enum exit_code exit_code_of(enum status s);
 
 #endif

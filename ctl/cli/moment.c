@@ -1,4 +1,3 @@
-/* strptime(3) reads the fields, timegm(3) takes them as UTC. */
 #include "ctl/cli/moment.h"
 
 #include <stdio.h>
@@ -8,7 +7,7 @@
 
 #include "base/settings.h"
 
-/* ".250" in milliseconds; what is behind it in *out_rest. */
+/* Returns the milliseconds of a fraction such as ".250". *out_rest is the text after it. */
 static uint64_t fraction(const char *at, const char **out_rest)
 {
     uint64_t ms = 0;

@@ -1,4 +1,4 @@
-/* Moments as people write them. */
+/* Parses and formats points in time for people. */
 #ifndef MQ_CTL_CLI_MOMENT_H
 #define MQ_CTL_CLI_MOMENT_H
 

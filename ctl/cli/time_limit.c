@@ -1,4 +1,4 @@
-/* SIGALRM, whose handler may do no more than write and end. */
+/* The limit uses SIGALRM. A signal handler may only write and exit. */
 #include "ctl/cli/time_limit.h"
 
 #include <signal.h>

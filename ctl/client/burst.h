@@ -19,8 +19,9 @@
 #define BURST_CALLS_MAX 2048u
 #define BURST_ADMIN_MAX 128u /* a node refuses more than 256 assignments at once */
 
-/* What the feeds hear of each user afterwards. They begin an order only after its hint, so the
- * burst fails with that hint. They soon notice the others by themselves. */
+/* The hint that the feeds get for each user afterwards. A feed begins an order only after its hint,
+ * so the burst fails if BURST_HINT_ORDERED cannot be sent. The other hints may get lost, because
+ * the feeds soon notice those changes by themselves. */
 enum burst_hint { BURST_NO_HINT, BURST_HINT_ORDERED, BURST_HINT_ASSIGNED, BURST_HINT_REMOVED };
 
 struct burst {

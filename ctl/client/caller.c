@@ -1,6 +1,5 @@
-/* The caller has one connection, and one request or one burst at a time. connect(2) and everything
- * after it is non-blocking and has one deadline. Only the name look-up blocks: getaddrinfo waits as
- * long as the resolver takes. */
+/* The caller has one connection, and one request or one burst at a time. The name look-up,
+ * connect(2) and everything after it share one deadline. */
 #include "ctl/client/caller.h"
 
 #include <errno.h>
@@ -23,7 +22,7 @@
 #include "ctl/output/screen.h"
 
 #define ATTEMPT_MS_MAX \
-    3000 /* of a call that may be repeated: a node that hangs must not use up the time */
+    3000 /* of a repeatable call, so that a hanging node does not use up the time */
 #define READ_BYTES  (256u * 1024u)
 #define TARGETS_MAX (OPTION_LIST_MAX + 1)
 
@@ -105,7 +104,7 @@ static enum status target_add(struct caller *c, const char *text, const char *na
     return OK;
 }
 
-/* "NAME@HOST:PORT" of the configuration; or the one called `wanted`. */
+/* Adds the nodes of the configuration. wanted: only the node with this name; NULL: all. */
 static enum status targets_of_config(struct caller *c, const struct ctl_config *config,
                                      const char *wanted, struct error *e)
 {
@@ -278,7 +277,7 @@ static bool wait_for(int fd, short events, uint64_t until_ms)
     return poll(&p, 1, left > 60000 ? 60000 : (int)left) > 0;
 }
 
-/* Connected or -1 with errno. */
+/* Returns a connected socket, or -1 with errno. */
 static int dial(int family, const struct sockaddr *address, socklen_t size, uint64_t until_ms)
 {
     int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -307,7 +306,7 @@ static int dial(int family, const struct sockaddr *address, socklen_t size, uint
 struct lookup {
     struct gaicb request;
     struct addrinfo hints;
-    struct target target; /* the thread that looks it up may outlive the caller's */
+    struct target target; /* a copy, because the resolver's thread may outlive the caller */
 };
 
 static int lookup_wait(struct gaicb *one, uint64_t until_ms)
@@ -323,8 +322,8 @@ static int lookup_wait(struct gaicb *one, uint64_t until_ms)
     return gai_error(one);
 }
 
-/* For freeaddrinfo; NULL and why. A thread does it: a name server that does not answer costs no
- * more than a node that does not. */
+/* Returns a list for freeaddrinfo(), or NULL with *out_why. A thread resolves the name, so a silent
+ * name server costs no more time than a silent node. */
 static struct addrinfo *look_up(const struct target *t, uint64_t until_ms, const char **out_why)
 {
     struct addrinfo number = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
@@ -458,7 +457,7 @@ static enum status turn(struct caller *c, uint64_t until_ms)
     return s;
 }
 
-/* After a failure the alert may still be waiting to be sent, or to be read: it says why. */
+/* Sends a TLS alert that may still wait. It tells the node why the handshake has failed. */
 static void last_words(struct caller *c)
 {
     struct bytes out = client_output(&c->client);
@@ -603,7 +602,7 @@ static bool settles(const Mq__RequestHeader *header, enum status s)
            (s == STATUS_CONFLICT || s == STATUS_NOT_FOUND);
 }
 
-/* What an answer asks for: true = once more. */
+/* Returns true if the request should be sent again after this answer. */
 static bool again(struct caller *c, const struct call_answer *a, unsigned flags)
 {
     if (a->outcome == MQ__OUTCOME__OUTCOME_APPLIED || (flags & CALL_THIS_NODE) != 0) {
@@ -628,7 +627,7 @@ static void pause_ms(uint64_t ms, uint64_t deadline_at_ms)
 
 /* What the attempts so far have shown. */
 struct calling {
-    struct call_answer kept; /* the last refusal: what is told when nothing better comes */
+    struct call_answer kept; /* the refusal to report if no better answer comes */
     bool has_kept;
     bool maybe; /* one attempt may yet be carried out */
     /* The most helpful failure. A refused certificate says more than a node that is down. */

@@ -65,13 +65,13 @@ struct burst_call {
 void caller_burst(struct caller *c, struct burst_call *calls, size_t n, uint64_t deadline_at_ms);
 /* A call to witnesses goes on to the nodes of the configuration, unless it is CALL_THIS_NODE. */
 bool caller_met_only_witnesses(const struct caller *c);
-/* In that case it adds all nodes of the configuration, and returns true. */
+/* If all nodes so far are witnesses, this adds the nodes of the configuration and returns true. */
 bool caller_pass_witnesses(struct caller *c);
 unsigned caller_nodes_n(const struct caller *c);
 /* The node, counted from 0, that the next call tries first. It is the node that answered last, or
  * the one after the node that failed last. */
 unsigned caller_present(const struct caller *c);
-/* Leaves the present node, unless it is that one. */
+/* Makes `node` the present one, and closes the connection to any other node. */
 void caller_turn_to(struct caller *c, unsigned node);
 uint64_t caller_now_ms(void);
 /* Opens a separate, non-blocking TCP connection to a node, for a snapshot. The user of this
@@ -80,7 +80,7 @@ uint64_t caller_now_ms(void);
  * certificates. */
 enum status caller_dial(struct caller *c, const char *node, const char *address, uint64_t until_ms,
                         int *out_fd, struct tls_context **out_tls, struct error *e);
-/* Whom the nodes see in us; borrowed. NULL: unix sockets only. */
+/* The identity in our certificate; borrowed. NULL: the caller uses only unix sockets. */
 const struct tls_identity *caller_identity(const struct caller *c);
 /* The cluster's id from the last hello; zero before. */
 struct uuid caller_cluster(const struct caller *c);

@@ -157,7 +157,7 @@ static bool name_set(X509_NAME *name, const char *common_name)
                                       -1, -1, 0) == 1;
 }
 
-/* Version, serial, validity, subject, key: what every certificate has. */
+/* Fills in what every certificate has: version, serial number, validity, subject and key. */
 static X509 *certificate_new(EVP_PKEY *key, const char *common_name, int64_t from_s, int64_t to_s)
 {
     X509 *x = X509_new();

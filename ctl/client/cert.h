@@ -17,16 +17,17 @@
 #define CERT_DAYS        825
 #define CERT_BACKDATED_S 300 /* for clocks that are behind */
 #define CERT_SANS_MAX    16
-#define CERT_WARN_MS     (30 * UINT64_C(86400000)) /* as the rules of nodes' and feeds' have it */
+#define CERT_WARN_MS     (30 * UINT64_C(86400000)) /* the same as for nodes and feeds */
 
 struct cert_request {
     struct tls_identity identity;    /* kind, name, role, site, store */
     const char *sans[CERT_SANS_MAX]; /* DNS names and IP addresses, borrowed; NULL ends */
-    /* 0 everywhere is what a cluster wants; tests ask for what must be refused */
+    /* `like` is for renewals. Tests use the other fields to make certificates that must be
+     * refused. */
     int64_t not_before_s,
         not_after_s;       /* relative to now; both 0 = from 5 minutes ago for CERT_DAYS */
     bool without_identity; /* no mq:// name */
-    const char *like;      /* a certificate whose names it gets instead; NULL: none */
+    const char *like;      /* copy the names from this certificate file; NULL: none */
     const char *usage;     /* extended key usage; NULL = by kind; "" = none */
 };
 
@@ -43,7 +44,7 @@ enum status cert_issue(const char *ca_dir, const struct cert_request *request,
  * Also fails as tls_identity_read does. */
 enum status cert_renew(const char *ca_dir, const char *certificate_file, const char *key_file,
                        struct tls_identity *out_identity, struct error *e);
-/* A new file (0600) with this key of the log (proto/seal.h). */
+/* Writes a log key (proto/seal.h) into a new file with mode 0600. */
 enum status cert_log_key_write(const char *path, const char *line, struct error *e);
 /* Returns true if our own certificate expires within CERT_WARN_MS; out_text then says so, and what
  * to do. Otherwise out_text is unchanged. */

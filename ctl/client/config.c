@@ -74,6 +74,7 @@ enum status config_write(struct ctl *c, const struct config_change *w)
     const char *reason = c->arguments.options.reason;
     set.reason = (char *)(uintptr_t)(reason != NULL ? reason : c->arguments.command->words);
     set.expected_version = w->version;
-    /* It is not repeated. A second one would be refused, and hide that the first one was done. */
+    /* The request is not repeated. The cluster would refuse the second one, and that would hide the
+     * success of the first. */
     return ctl_admin(c, SHARD_DIRECTORY, &admin, 0, NULL);
 }

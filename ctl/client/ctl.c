@@ -54,7 +54,7 @@ enum status ctl_refuse(struct ctl *c, enum status s, const char *format, ...)
     return c->error.status = s;
 }
 
-/* The source of a screen that has named none: the node that answered last. */
+/* Names the node that answered last as the source of the screen. */
 static void source_fill(const struct ctl *c, struct screen *s)
 {
     const struct call_answer *a = &c->answer;

@@ -1,4 +1,3 @@
-/* The table of clusterctl.conf. */
 #include "ctl/client/ctl_config.h"
 
 #include <ini.h>

@@ -1,4 +1,3 @@
-/* Each node's ring is read page by page from where it was left. */
 #include "ctl/client/event_feed.h"
 
 #include "ctl/cli/moment.h"
@@ -17,7 +16,7 @@ void event_feed_close(struct event_feed *f)
     event_list_free(&f->list);
 }
 
-/* Everything new of one node, page by page. */
+/* Fetches the new events of one node, page by page. */
 static enum status fetch(struct event_feed *f, unsigned i)
 {
     struct event_position *p = &f->positions[i];

@@ -1,4 +1,3 @@
-/* A caller a node, asked in turn. */
 #include "ctl/client/fleet.h"
 
 #include <stdlib.h>

@@ -23,14 +23,14 @@ struct fleet {
     struct fleet_node nodes[FLEET_MAX];
 };
 
-/* The nodes of --node, else of the configuration. Fails as caller_open does. */
+/* Uses the nodes of --node, or else those of the configuration. Fails as caller_open does. */
 enum status fleet_open(struct ctl *c, struct fleet **out_f);
 void fleet_close(struct fleet *f);
 /* Fails as a call does (ctl.h), or with TOO_BIG or MALFORMED; n->why has the reason. BUSY means
  * that the fleet skips this node for now. The caller frees the result. */
 enum status fleet_ask(struct ctl *c, struct fleet_node *n, Mq__Admin *admin,
                       Mq__AdminResult **out_result);
-/* Which cluster it is, by a node that has answered; the view is no quorum's. */
+/* Gives the screen the name of the cluster, and its id from a node that has answered. */
 void fleet_source(const struct ctl *c, const struct fleet *f, struct screen *s);
 /* Adds one yellow message for each node that did not answer, and returns the exit code. The code is
  * 30 when no node answered. It is 10 when some did not, or when the screen is already yellow or

@@ -38,12 +38,12 @@ enum status plan_run(struct ctl *c, const struct plan_ops *ops, void *arg);
 /* Asks c->question, and puts the answer into the options. Fails with NOT_CONFIRMED. */
 enum status plan_ask(struct ctl *c);
 
-/* For make(): the plan is another one when this fact changes. */
+/* For make(): adds a fact to the hash. The plan becomes stale when this fact changes. */
 void plan_add_text(struct plan *p, const char *text);
 void plan_add_number(struct plan *p, uint64_t number);
 /* For make(): records a precondition in the data. */
 void plan_check(struct plan *p, const char *name, bool holds, const char *text);
-/* --apply names another hash than that of the facts so far. */
+/* True if --apply names another hash than that of the facts so far. */
 bool plan_stale(const struct plan *p);
 
 #endif

@@ -1,4 +1,3 @@
-/* poll(2), TLS over memory, frames: one turn after the other until the last piece has come. */
 #include "ctl/client/snapshot_stream.h"
 
 #include <errno.h>
@@ -119,7 +118,7 @@ static enum status send_some(struct stream *t)
     return OK;
 }
 
-/* What the other side meant by hanging up. */
+/* Explains why the node has closed the connection. */
 static enum status hung_up(struct stream *t, enum status s)
 {
     if (s != STATUS_CLOSED) {

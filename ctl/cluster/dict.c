@@ -1,7 +1,6 @@
 /* clusterctl dict get, set, unset, inc. A write opens a session first. An attempt with an unknown
  * outcome can then be repeated until the outcome is known, and is carried out only once. A user's
- * entry lives in the user's shard. A shared entry lives in the shard that the bootstrap file
- * names. */
+ * entry lives in the user's shard. A shared entry lives in the shard that the layout names. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -115,7 +114,7 @@ static enum status session_open(struct ctl *c, const struct owner *owner, Mq__To
     return s;
 }
 
-/* Best effort: what is not closed expires. */
+/* A failure does not matter, because the session expires. */
 static void session_close(struct ctl *c, const struct owner *owner, Mq__Token *token)
 {
     Mq__RequestHeader header = header_of(owner);
@@ -166,7 +165,7 @@ static enum status write_entry(struct ctl *c, Mq__DictOp *op)
     return OK;
 }
 
-/* Standard input up to its end, without the last line end. */
+/* Reads all of standard input, and drops the last newline. */
 static enum status read_value(struct buffer *out)
 {
     uint8_t *at;

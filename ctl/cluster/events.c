@@ -10,7 +10,7 @@
 
 #define FOLLOW_MS 500
 
-/* What has come since, a line each. */
+/* Prints the events of the last fetch, one on each line. */
 static void tell(struct event_feed *f)
 {
     const struct options *o = &f->c->arguments.options;
@@ -33,7 +33,7 @@ static void tell(struct event_feed *f)
     (void)fflush(f->c->out);
 }
 
-/* Said once when a node falls silent, and once when it speaks again. */
+/* Reports once when a node stops answering, and once when it answers again. */
 static void tell_silence(struct event_feed *f, bool silent[FLEET_MAX])
 {
     for (unsigned i = 0; i < f->fleet->n; i++) {

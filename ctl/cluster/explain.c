@@ -18,7 +18,7 @@ static json_t *predicate_json(const Mq__Predicate *p)
                      p->known ? json_boolean(p->ok) : json_null(), "text", json_text(p->text));
 }
 
-/* The first condition that fails, in words; else that of the first that is not known. */
+/* Returns the text of the first condition that fails, or else of the first unknown one. */
 static const char *reason_of(const Mq__Candidate *c)
 {
     const char *unknown = "all conditions hold";

@@ -44,7 +44,7 @@ static bool shall_vote(const Mq__LayoutNode *n)
     return n != NULL && n->role != ROLE_STANDBY && n->maintenance < MAINTENANCE_SUSPENDED;
 }
 
-/* site NULL: all. */
+/* Counts the voters at one site, or at all sites if `site` is NULL. */
 static unsigned voters_of(const Mq__Layout *f, const Mq__LayoutShard *s, const char *site)
 {
     unsigned voters = 0;

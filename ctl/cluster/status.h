@@ -1,4 +1,4 @@
-/* Fetching the status view, and what is to be said about it. */
+/* Fetches the status view, and shows the findings of the node. */
 #ifndef MQ_CTL_CLUSTER_STATUS_H
 #define MQ_CTL_CLUSTER_STATUS_H
 

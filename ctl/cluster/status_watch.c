@@ -1,12 +1,10 @@
-/* clusterctl status again and again: --watch shows each look, --exit-when-healthy ends when the
- * cluster was well in all looks of a second, whatever is said of mail. Just after a node has
- * started, the others hear of no problem there.
+/* clusterctl status, once or in a loop. --watch prints each look. --exit-when-healthy ends when the
+ * cluster has been well in all looks of a second, and ignores the findings about mail. One look is
+ * not enough, because the others hear of no problem on a node that has just started.
  *
- *   look -> shown (with --watch), or kept back -> well for long enough, or --timeout over: the last
- *   one is shown, its code is the exit code -> the interval
- *
- * A look that fails (no node answers) is one like any other: the next may find somebody. The last
- * one may end up to LOOK_MS_MIN after --timeout, so that it has time to say how things are. */
+ * The last look is the answer, and gives the exit code. A look that no node answers does not end
+ * the loop. The last look may end up to LOOK_MS_MIN after --timeout, so that it can get an
+ * answer. */
 #include <poll.h>
 #include <stdio.h>
 
@@ -45,7 +43,7 @@ enum status run_status(struct ctl *c)
     uint64_t until_ms = o->timeout_ms != 0 ? caller_now_ms() + o->timeout_ms : UINT64_MAX;
     interval_ms = interval_ms < INTERVAL_MS_MIN ? INTERVAL_MS_MIN : interval_ms;
     if (o->output == OUTPUT_JSON && o->watch) {
-        o->output = OUTPUT_NDJSON; /* a line a look */
+        o->output = OUTPUT_NDJSON; /* one line for each look */
     }
     ctl_endless(c);
     for (;;) {

@@ -66,7 +66,7 @@ static unsigned propose(struct pair *p, unsigned named, const struct cluster_vie
     return n;
 }
 
-/* The stores that the operator means. false: there is no choice, or more than one. */
+/* Finds the stores that the operator means. Returns false unless there is exactly one choice. */
 static bool choose(struct pair *p, const struct arguments *a, const struct cluster_view *v)
 {
     unsigned named = 0;
@@ -117,7 +117,7 @@ static enum status read_sums(struct ctl *c, struct pair *p)
     return s;
 }
 
-/* A named store whose copies all go to other stores; NULL: there is none. */
+/* Finds a named store that copies only to stores which are not named. NULL: there is none. */
 static const Mq__FeedStatus *bound_elsewhere(const struct pair *p)
 {
     for (unsigned i = 0; i < p->n; i++) {
@@ -340,7 +340,7 @@ static enum status apply(struct plan *plan, void *arg)
     return config_write(plan->c, &p->change);
 }
 
-/* Where the mail of store i goes. */
+/* Shows how much mail store i sends to the address `to`. */
 static void show_way(struct plan *plan, const struct pair *p, unsigned i, const char *to)
 {
     char size[SPAN_TEXT_SIZE];

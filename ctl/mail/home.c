@@ -12,8 +12,7 @@
 #include "proto/undelete.h"
 #include "proto/words.h"
 
-/* *out_u borrows the name from `from`. */
-/* Of three stores, both copies may have a message that the home lacks. */
+/* With three stores, both copies may have a message that the home lacks. */
 static void count_shared_stranded(struct subject *u)
 {
     struct holding home = home_holding(u, u->home);
@@ -30,6 +29,7 @@ static void count_shared_stranded(struct subject *u)
     }
 }
 
+/* *out_u borrows the name from `from`. */
 static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
 {
     static const Mq__Home none = MQ__HOME__INIT;

@@ -22,7 +22,8 @@ static const struct column list_columns[] = {{"MAILBOX", "name", AS_IS},
                                              {"GUID", "guid", WIDE_ONLY},
                                              {0}};
 
-/* MISSING: messages that the store furthest behind has not; "-" when only one has the mailbox. */
+/* MISSING counts the messages that the store furthest behind lacks. It is "-" if only one store has
+ * the mailbox. */
 static void list_row(const Mq__Mailbox *m, struct screen *s)
 {
     uint64_t most = 0;
@@ -121,7 +122,8 @@ static enum status show_messages(struct ctl *c, const Mq__Mailbox *m, struct scr
     return pages_end(&p);
 }
 
-/* By name, or by GUID when it is 32 hex digits. The result holds exactly one mailbox. */
+/* Finds the mailbox by name, or by GUID if the argument is 32 hex digits. The result holds exactly
+ * one mailbox. */
 static enum status mailbox_get(struct ctl *c, Mq__QueryResult **out_result)
 {
     Mq__QueryMailbox body = MQ__QUERY_MAILBOX__INIT;
@@ -182,7 +184,7 @@ static void change_row(const Mq__Change *change, struct screen *s)
     screen_cell(s, "FLAGS", "%s", flags);
 }
 
-/* From where: within what the mailbox still knows. */
+/* Reads --since, and refuses a change number that the mailbox no longer remembers. */
 static enum status since_of(struct ctl *c, const Mq__Mailbox *m, uint64_t *out_since)
 {
     const char *text = c->arguments.options.since;
@@ -226,7 +228,7 @@ static enum status show_changes(struct ctl *c, const Mq__Mailbox *m, uint64_t si
     if (pages_end(&p) != OK) {
         return p.status;
     }
-    /* Cut by --limit: the rest comes behind the last row. */
+    /* If --limit has cut the list, the next call must begin after the last row. */
     uint64_t next = more || since > m->change ? since : m->change;
     screen_set(s, "next_since", json_u64(next));
     screen_set(s, "complete", json_boolean(!more));

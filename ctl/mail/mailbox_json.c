@@ -1,4 +1,3 @@
-/* Records as JSON: every field, 64-bit identifiers as strings. */
 #include <string.h>
 
 #include "ctl/mail/mailbox.h"

@@ -20,12 +20,12 @@
 #include "proto/mail_sums.h"
 
 #define LEGS_MAX    64u
-#define USERS_SHOWN 20u   /* of more, a plan shows those who would leave mail behind */
+#define USERS_SHOWN 20u   /* above this, a plan lists only those who leave mail behind */
 #define LIVES_MS    7000u /* a feed that has missed two reports no longer speaks for its Dovecot */
 #define WATCH_MS    500
 #define SHOWN_MS    2000u
 #define STALL_MS    120000u
-#define GOAL_MS     (45 * 60000u) /* of a drill: so soon the other site serves */
+#define GOAL_MS     (45 * 60000u) /* of a drill: until the other site serves */
 
 enum move_kind { SWITCHOVER, FAILOVER, FAILBACK };
 
@@ -280,7 +280,7 @@ static void demand(struct move *m, const char *name, bool holds, const char *sto
     }
 }
 
-/* A plan alone needs no word of the operator. */
+/* Demands --old-host-is-off. With --plan, a note only says that the flag will be needed. */
 static void demand_word(struct move *m, const char *store, const char *wrong)
 {
     const struct options *o = &m->c->arguments.options;

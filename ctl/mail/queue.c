@@ -110,7 +110,7 @@ static json_t *recipient_json(const Mq__QueueRecipient *r)
                      "reply", json_text_or_null(r->reply), "at", json_time(r->at * 1000));
 }
 
-/* Why a field is null. */
+/* Explains each field that is null or incomplete. */
 static json_t *absent_json(const Mq__QueueRow *row)
 {
     json_t *absent = json_object();

@@ -1,4 +1,3 @@
-/* See queue_read.h. */
 #include "ctl/mail/queue_read.h"
 
 #include <string.h>

@@ -25,7 +25,7 @@ enum status queue_items_read(struct ctl *c, uint32_t shard, Mq__QueryQueueItems 
                              uint64_t rows_max, void (*take)(void *arg, const Mq__QueueRow *row),
                              void *arg);
 
-/* It is not known to have ended: lost, if the host is. */
+/* True if the delivery is not known to have ended. It would then be lost with the host. */
 bool queue_may_wait(const Mq__QueueRecipient *r);
 /* Returns the recipient that a list shows for the item. For an open item this is the first
  * recipient that waits, otherwise the first of all. NULL means that the record only counts this

@@ -165,7 +165,7 @@ static struct holding partner_or_third(const struct repairs *m, const Mq__FeedSt
                : partner;
 }
 
-/* Of several former copies, the fullest. */
+/* Chooses the copy for the repair. If several stores have one, it takes the fullest. */
 static struct holding copy_of(const struct repairs *m)
 {
     const struct subject *u = m->user;

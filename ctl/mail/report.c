@@ -23,7 +23,7 @@
 
 /* ---- rows ---- */
 
-/* A GUID as its store writes it, if that is text; else in hex. */
+/* Formats a GUID as it is if it is printable, and otherwise in hex. */
 static void guid_format(ProtobufCBinaryData g, char *text, size_t size)
 {
     bool printable = g.len > 0 && g.len < size;
@@ -48,7 +48,8 @@ static const struct column columns[] = {
     {"UID", "uid", AS_IS},   {"DATE", "date", AS_IS},   {"SIZE", "size_bytes", AS_IS},
     {"GUID", "guid", AS_IS}, {"SHARD", "shard", AS_IS}, {0}};
 
-/* The table is flat, and JSON has the messages inside their mailboxes. So its rows are its own. */
+/* The table is flat, but JSON nests the messages in their mailboxes. So the table has separate
+ * rows. */
 static void row(struct report *r, const char *kind, const char *user, const char *mailbox,
                 const Mq__LossMessage *m)
 {
@@ -79,7 +80,7 @@ static void take_user(struct report *r, const Mq__LossUser *u)
     }
 }
 
-/* The same mailbox may go on, on the next page. */
+/* Returns false if `b` continues the last mailbox of the previous page. */
 static bool begins(struct report *r, const Mq__LossMailbox *b)
 {
     if (strcmp(r->box_user, b->user) == 0 && b->guid.len == sizeof(r->box_guid.bytes) &&
@@ -187,7 +188,7 @@ static void window_line(struct report *r, const struct store_sum *x)
     }
 }
 
-/* What no feed reports, and what the stores say they have lost. Both are counted nowhere above. */
+/* Shows what the totals leave out: mail that no feed reports, and mail that is held or diverged. */
 static void show_limits(struct report *r, const struct store_sums *sums)
 {
     screen_line(r->s,
@@ -232,7 +233,7 @@ static void show_lag(struct report *r, const struct store_sums *sums)
                json_seconds(behind_ms > 0 || r->facts.stores_old == 0, behind_ms));
 }
 
-/* The site's stores first. */
+/* Shows how old the facts of each store are, first for the stores of the lost site. */
 static void show_windows(struct report *r, const struct store_sums *sums)
 {
     json_t *windows = json_array();

@@ -1,4 +1,4 @@
-/* One loss report in the making; shared by report.c and report_queue.c only. */
+/* The state of one loss report. Only report.c and report_queue.c use it. */
 #ifndef MQ_CTL_MAIL_REPORT_H
 #define MQ_CTL_MAIL_REPORT_H
 
@@ -32,20 +32,20 @@ static inline bool report_is_lost(const struct report *r, const char *site)
 {
     return site[0] != '\0' && (strcmp(site, r->sites[0]) == 0 || strcmp(site, r->sites[1]) == 0);
 }
-/* One more row: is it shown? */
+/* Counts one more row, and returns whether it is shown. */
 bool report_room(struct report *r);
-/* Asks which host stands at which site (the feeds' own words). Fails as ctl/client/ctl.h says. */
+/* Fetches the status of each feed, which names its site. Fails as ctl/client/ctl.h says. */
 enum status report_feeds(struct report *r);
-/* The queues of r->shard whose hosts stand at the site. The same errors. */
+/* Adds the queues of r->shard whose hosts are at the lost site. Fails as report_feeds() does. */
 enum status report_queues(struct report *r);
 /* Has the feed of this host, or of this store, been heard in the last day? The other argument is
  * NULL. */
 bool report_feed_heard(const struct report *r, const char *host, const char *store);
 /* How many feeds of the site leave out users or queues. */
 unsigned report_feeds_with_problems(const struct report *r);
-/* A window of what counts. */
+/* Notes the age of the facts of one store or queue. The report keeps the greatest age. */
 void report_window(struct report *r, uint64_t window_ms);
-/* What was found, as a line and in the data. */
+/* Shows the results for the queues, in lines and in the data. */
 void report_queues_show(struct report *r);
 
 #endif

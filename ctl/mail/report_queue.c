@@ -39,7 +39,7 @@ enum status report_feeds(struct report *r)
     enum status s = ctl_admin(r->c, 0, &admin, CALL_REPEAT, &r->feeds);
     const Mq__StatusView *v = s == OK ? r->feeds->status : NULL;
     if (v != NULL && v->as_of_ms > r->now_ms) {
-        r->now_ms = v->as_of_ms; /* by a clock that is behind no window would be long */
+        r->now_ms = v->as_of_ms; /* our slow clock would make old facts look fresh */
     }
     return s == OK ? read_cover(r, v) : s;
 }

@@ -1,8 +1,7 @@
 /* clusterctl store list asks each shard for its stores, in pages.
  *
- * clusterctl store forget STORE: a mail store that is not there any more goes out of the record of
- * every shard that knows it. Each shard does it by itself, in steps. The command looks until no
- * shard knows the store. */
+ * clusterctl store forget STORE removes a retired mail store from the record. Each shard does that
+ * by itself, in steps. The command polls until no shard knows the store. */
 #include "ctl/mail/store.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* What the cluster knows of the mail stores: one row a store and shard. */
+/* What the cluster knows of the mail stores. Each store has one row for each shard. */
 #ifndef MQ_CTL_MAIL_STORE_H
 #define MQ_CTL_MAIL_STORE_H
 
@@ -24,8 +24,8 @@ struct store_sums {
     uint64_t held_messages;              /* deletions that wait for an administrator */
 };
 
-/* Of every shard; linearizable (or --local). names: also of those that are only a name. Free with
- * store_sums_free() after any result. TOO_BIG for more than STORES_LISTED_MAX. */
+/* Reads the rows of every shard. names: include the names that hold no mail. Free with
+ * store_sums_free() after any result. Fails with TOO_BIG above STORES_LISTED_MAX rows. */
 enum status store_sums_fetch(struct ctl *c, bool names, struct store_sums *out_s);
 /* The homes, mailboxes, messages and bytes of one store, over all shards. complete_ms is the
  * earliest of the shards in which the store has mailboxes; 0: unknown. */
@@ -36,7 +36,7 @@ enum status store_sums_refuse(struct ctl *c, const struct store_sums *s, const c
                               const char *name);
 void store_sums_free(struct store_sums *s);
 json_t *store_sum_json(const struct store_sum *s, uint64_t now_ms);
-/* "1.20s" or "?". */
+/* Formats the time since the store's last complete report: "1.20s", or "?" if there was none. */
 const char *store_behind(const struct store_sum *s, uint64_t now_ms, char text[SPAN_TEXT_SIZE]);
 
 /* How old are the counts of a plan? A command that prints a count from the record also prints the

@@ -62,13 +62,13 @@ struct cluster_view {
     struct view_shard shards[SHARDS_MAX];
     unsigned shards_n;
     const Mq__StatusView *said; /* the message; it has a verdict, and each feed has a status */
-    Mq__AdminResult *result;    /* owner of said; NULL = somebody else is */
+    Mq__AdminResult *result;    /* owns `said`; NULL: `said` is borrowed */
 };
 
 /* Returns MALFORMED when the view lacks a part or exceeds the maxima. `v` is borrowed as
  * long as out_view lives. The struct is large, so allocate it. */
 enum status cluster_view_read(const Mq__StatusView *v, struct cluster_view *out_view);
-/* Allocated by calloc; with what it was read from, if it owns that. NULL is fine. */
+/* Frees a view from calloc(), and its `result`. NULL is fine. */
 void cluster_view_free(struct cluster_view *v);
 /* NULL when the view lacks the shard. */
 const struct view_shard *cluster_view_shard(const struct cluster_view *v, uint32_t shard);

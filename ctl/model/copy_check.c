@@ -1,4 +1,3 @@
-/* One function for each kind of finding. */
 #include "ctl/model/copy_check.h"
 
 #include <stdarg.h>
@@ -30,7 +29,7 @@ static void say(struct check *c, enum weight weight, const char *object, const c
     for (size_t i = 0; i < json_array_size(c->screen->messages); i++) {
         const json_t *said = json_object_get(json_array_get(c->screen->messages, i), "text");
         if (json_is_string(said) && strcmp(json_string_value(said), text) == 0) {
-            return; /* of three stores, each is in two pairs */
+            return; /* with three stores, each one is in two pairs */
         }
     }
     screen_message(c->screen, "COPY_CHECK", SEVERITY_YELLOW, object, text, hint);

@@ -13,14 +13,15 @@ struct copy_store {
     const Mq__FeedStatus *feed; /* of a host of this store; NULL: none speaks */
     uint64_t homes;             /* users who are at home there */
     uint64_t sole_bytes;        /* mail that no other site has */
-    /* Those of `homes` whom the other store does not know, and one of them. */
+    /* How many of these users the other store does not know, and the name of one. */
     uint64_t unknown;
     char unknown_user[256];
     struct store_facts facts; /* that the feed has sent */
 };
 
-/* Both ways. When nothing is known of a store, it says only this. Returns how many findings forbid
- * the pair: mail would not be copied safely, or clients would not survive a failover. */
+/* Checks both directions. If nothing is known of a store, that is the only finding. Returns how
+ * many findings forbid the pair: mail would not be copied safely, or clients would not survive a
+ * failover. */
 size_t copy_check_pair(const struct copy_store *a, const struct copy_store *b, struct screen *s);
 
 #endif

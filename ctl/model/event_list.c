@@ -1,4 +1,3 @@
-/* A growing array, a sort, and a ring of keys. */
 #include "ctl/model/event_list.h"
 
 #include <stdio.h>

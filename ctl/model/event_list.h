@@ -31,7 +31,7 @@ void event_list_free(struct event_list *l);
 void event_list_clear(struct event_list *l); /* the rows; keys stay, so that none comes twice */
 /* Fails with NO_MEMORY. */
 enum status event_list_add(struct event_list *l, const char *node, const Mq__EventView *e);
-/* By time, then node, then sequence; without those whose key was there before. */
+/* Sorts by time, node and sequence. Drops each event whose key the list has seen before. */
 void event_list_order(struct event_list *l);
 
 #endif

@@ -12,7 +12,7 @@ const char *lag_course(const struct cluster_view *v, const struct view_replica *
     return v->quorum && r->lag_known ? words_lag_course(r->course) : "";
 }
 
-/* Which of two courses is the worse one to have. */
+/* A worse course has a higher rank. */
 static int course_rank(const struct view_replica *r)
 {
     switch (r->course) {

@@ -1,4 +1,3 @@
-/* Bytes are written as sizes, all else as numbers. */
 #include "ctl/model/operation.h"
 
 #include <inttypes.h>

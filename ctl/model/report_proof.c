@@ -1,4 +1,3 @@
-/* See report_proof.h. */
 #include "ctl/model/report_proof.h"
 
 #include <string.h>
@@ -79,5 +78,5 @@ bool proof_feed_leaves_out(const Mq__FeedStatus *s)
             return true;
         }
     }
-    return s->more_problems; /* it may be among those not told */
+    return s->more_problems; /* the problems that are not listed may leave something out */
 }

@@ -1,4 +1,3 @@
-/* Halves: the first, which answered last time, is given the most. */
 #include "ctl/model/round.h"
 
 #define LATE_MS_MAX 300u

@@ -1,4 +1,3 @@
-/* A row for each exit code that a view of the cluster, or its failure, may have. */
 #include "ctl/output/nagios.h"
 
 #include "base/error.h"

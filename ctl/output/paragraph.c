@@ -1,4 +1,3 @@
-/* Word by word: what does not fit any more begins the next line. */
 #include "ctl/output/paragraph.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Text for people, broken at blanks so that no line is wider than it may be. */
+/* Wraps text for people at blanks. */
 #ifndef MQ_CTL_OUTPUT_PARAGRAPH_H
 #define MQ_CTL_OUTPUT_PARAGRAPH_H
 
@@ -13,7 +13,7 @@
  * People paste the commands of clusterctl that a text names. So a command stays on one line if a
  * line can hold it. The lines of a longer command end with a backslash. */
 void paragraph_print(const char *text, size_t at, size_t indent, FILE *out);
-/* The same on a terminal that is not that wide. */
+/* The same with another width than PARAGRAPH_WIDTH. */
 void paragraph_print_within(const char *text, size_t at, size_t indent, size_t width, FILE *out);
 
 #endif

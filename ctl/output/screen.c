@@ -241,7 +241,7 @@ static size_t total_width(const struct screen *s, const struct layout *l)
     return total;
 }
 
-/* Takes from the widest column, the last of equals, until all fit or nothing more can be taken. */
+/* Narrows the widest column until the table fits, or until no more can be cut. */
 static void narrow(const struct screen *s, struct layout *l)
 {
     for (size_t total = total_width(s, l); total > PARAGRAPH_WIDTH; total--) {
@@ -258,7 +258,7 @@ static void narrow(const struct screen *s, struct layout *l)
     }
 }
 
-/* A column without name and contents is not shown either. */
+/* Computes the widths. A column without a heading and without contents is not shown. */
 static void lay_out(const struct screen *s, bool wide, struct layout *out)
 {
     const char *cell = (const char *)s->cells.data;
@@ -278,7 +278,7 @@ static void lay_out(const struct screen *s, bool wide, struct layout *out)
     }
 }
 
-/* At most `width` columns of it; returns how many. */
+/* Prints at most `width` columns of the cell, and returns how many it has printed. */
 static size_t print_cut(const char *cell, size_t width, FILE *out)
 {
     size_t all = text_width(cell);
@@ -304,7 +304,7 @@ static void print_row(const struct screen *s, const char *const *cells, const st
     fputc('\n', out);
 }
 
-/* true: something is cut. */
+/* Returns true if it has cut a cell. */
 static bool print_table(const struct screen *s, bool wide, FILE *out)
 {
     struct layout l;
@@ -370,7 +370,7 @@ static void print_lines(const struct buffer *b, size_t width, FILE *out)
     }
 }
 
-/* "WORD text" with the word in its colour. */
+/* Prints the severity in its colour, and then the text. */
 static void print_verdict(enum severity severity, const char *text, bool colour, size_t width,
                           FILE *out)
 {

@@ -41,11 +41,11 @@ struct screen {
     enum exit_code code;
     enum severity severity;
     bool verdict;  /* the summary is printed with its severity in front */
-    unsigned told; /* the summary says so many messages: as text they are not said again */
-    bool messages_elsewhere; /* another command says them: here they are in JSON only */
+    unsigned told; /* so many first messages are in the summary; the text leaves them out */
+    bool messages_elsewhere; /* only JSON has the messages; another command prints them */
     char summary[1024];
-    bool answer;         /* lines are the answer itself: there also with --quiet */
-    bool verbatim;       /* the same, for a script: also never broken */
+    bool answer;         /* the lines are printed even with --quiet */
+    bool verbatim;       /* the same, and they are never wrapped */
     struct buffer lines; /* before the table, each with its newline */
     struct buffer notes; /* behind it */
     struct column columns[SCREEN_COLUMNS_MAX];
@@ -85,19 +85,19 @@ void screen_cell(struct screen *s, const char *heading, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void screen_message(struct screen *s, const char *id, enum severity severity, const char *object,
                     const char *text, const char *hint);
-/* Of the last message: since when (Unix time; 0 = unknown), and what not to do ("" = nothing). */
+/* Adds to the last message since when it holds (Unix time; 0: unknown), and what not to do. */
 void screen_message_more(struct screen *s, uint64_t since_ms, const char *avoid);
 /* Tables and sentences are at most 100 columns wide, except with -o wide. A cell that does not
  * fit is cut and ends in ~. Colours appear only when `out` is a terminal that wants them. */
 void screen_print(const struct screen *s, const struct options *o, FILE *out);
 /* How many lines a terminal gets from screen_print(). 0: memory has run out. */
 unsigned screen_height(const struct screen *s);
-/* "\033[31m" and its like, and what ends it; both empty where colours are not wanted. */
+/* True if `out` is a terminal, and neither an option nor the environment forbids colours. */
 bool screen_coloured(const struct options *o, FILE *out);
 #define COLOUR_END "\033[0m"
 
-/* As one line or, with JSON_INDENT, several, without the last line's end. Hidden characters
- * (base/text.h) are escaped: a terminal may show it. */
+/* Prints JSON without a final newline. It escapes hidden characters (base/text.h), because a
+ * terminal may show the output. */
 void screen_dump_json(const json_t *value, size_t flags, FILE *out);
 
 /* JSON values. Bytes that are no UTF-8 become "?". */
@@ -113,9 +113,9 @@ json_t *json_date(int64_t unix_seconds); /* RFC 3339; null outside the years 0 t
 json_t *json_seconds(bool known, uint64_t ms);
 json_t *json_hex(struct bytes b);
 void hex_format(struct bytes b, char *text, size_t size); /* cut at size - 1 */
-/* Columns a terminal needs for it. */
+/* The number of columns that the text takes on a terminal. */
 size_t text_width(const char *text);
-/* How many of its first bytes fit into `width` columns. */
+/* The number of bytes at the start of the text that fit into `width` columns. */
 size_t text_fits(const char *text, size_t width);
 
 #endif

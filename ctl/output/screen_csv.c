@@ -5,8 +5,8 @@
 
 void screen_print_csv(const struct screen *s, FILE *out);
 
-/* A spreadsheet computes what begins so, in some languages also with the wide forms of the signs;
- * an apostrophe makes it a text. Numbers and a lone "-" stay as they are. */
+/* A spreadsheet takes a cell that begins with one of these signs for a formula. Some languages also
+ * take the wide forms. An apostrophe prevents that. Numbers and a lone "-" need none. */
 static bool formula(const char *text)
 {
     static const char *const signs[] = {"=", "+", "-", "@", "＝", "＋", "－", "＠"};
@@ -20,7 +20,7 @@ static bool formula(const char *text)
     return false;
 }
 
-/* Quoted also for the semicolon, which parts cells where the comma is the decimal point. */
+/* A semicolon needs quotes too, because it separates cells where the comma is the decimal point. */
 static void field(const char *text, bool last, FILE *out)
 {
     bool quoted = strpbrk(text, "\",;\r\n") != NULL;

@@ -11,8 +11,8 @@
 #define POLL_SILENCE_S  20u
 #define OTHER_SILENCE_S 600u
 #define AGAIN_MS        5000u /* after an error */
-#define HASTE           10u   /* a change of the status shortens a pause so many times */
-#define REST            10u   /* a command that reads all users rests so many times its own time */
+#define HASTE           10u   /* a change of the status divides a pause by this */
+#define REST            10u   /* a command that reads all users pauses REST times its duration */
 
 enum asks { ONE_NODE, ALL_NODES, ALL_USERS };
 

@@ -48,7 +48,7 @@ struct server {
     struct clients clients;
     struct cache cache;
     struct search searches[SEARCHES_MAX];
-    uint64_t searched_ms; /* until then the searches so far use up the rate */
+    uint64_t searched_ms; /* the rate limit: each search adds SEARCH_MS to this time */
 };
 
 /* ---- answers ---- */

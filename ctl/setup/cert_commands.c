@@ -1,5 +1,5 @@
-/* clusterctl cert ca init, cert issue, cert renew, cert log-key: files by ctl/client/cert.c, in the
- * places where the rest looks for them. */
+/* clusterctl cert ca init, issue, renew and log-key. ctl/client/cert.c makes the files, and these
+ * commands choose their names. */
 #include <errno.h>
 #include <fnmatch.h>
 #include <glob.h>
@@ -11,7 +11,6 @@
 #include "ctl/client/ctl.h"
 #include "proto/seal.h"
 
-/* The directory is there afterwards. */
 static enum status directory_ensure(const char *path, struct error *e)
 {
     if (mkdir(path, 0700) == 0 || errno == EEXIST) {

@@ -27,7 +27,7 @@
 struct snapshot_writer {
     char part[PATH_BYTES];
     int fd;
-    bool named; /* it has its name: nothing to remove */
+    bool named; /* the file is published, and must not be removed */
     struct snapshot_seal seal;
     struct buffer frame, out;
     bool open;                        /* a shard has begun and not ended */
@@ -74,7 +74,7 @@ static enum status put(struct snapshot_writer *w, enum frame_kind kind, const Pr
     return s == OK ? write_all(w, e) : error_set(e, s, "%s", status_text(s));
 }
 
-/* Empty, or begun as this program begins one: not somebody's file that happens to be called so. */
+/* True if the file is empty or begins with our magic. Any other file must not be overwritten. */
 static bool part_is_ours(int fd)
 {
     uint8_t magic[SNAPSHOT_MAGIC_SIZE];
@@ -420,7 +420,7 @@ static enum status take(struct scan *r, const struct frame *f)
     }
 }
 
-/* From the first piece to the end of the file. */
+/* Reads from the first piece to the end of the file. */
 static enum status scan(struct scan *r)
 {
     enum status s = OK;

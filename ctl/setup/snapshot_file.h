@@ -42,7 +42,7 @@ enum status snapshot_writer_open(const char *path, const struct seal *keys,
                                  struct error *e);
 /* From now on, a shard fails with NO_SPACE if it would leave less than this free on the disk. */
 void snapshot_writer_keep_free(struct snapshot_writer *w, uint64_t bytes);
-/* MALFORMED, and nothing is written, for one that snapshot_file_read would not take. */
+/* Fails with MALFORMED, and writes nothing, if snapshot_file_read would refuse this shard. */
 enum status snapshot_writer_shard(struct snapshot_writer *w, const Mq__SnapshotFileShard *shard,
                                   struct error *e);
 /* `data` is the frame's own payload. The pieces follow each other without a gap, and the last one

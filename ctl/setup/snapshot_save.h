@@ -27,9 +27,8 @@ enum save_mode {
     SAVE_WHOLE_LOGS, /* the same, but it retires each node of `f`, and no shard may be missing */
 };
 
-/* Fails with an error of the disk,
- * with TIMEOUT at the deadline of the command, or with the error of a node if all shards are
- * missing. */
+/* Fails with an error of the disk, with TIMEOUT at the deadline of the command, or with the error
+ * of a node if all shards are missing. */
 enum status snapshot_save_shards(struct ctl *c, const Mq__Layout *f, enum save_mode mode,
                                  struct snapshot_writer *w);
 

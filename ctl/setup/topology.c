@@ -1,5 +1,5 @@
-/* Reads topology.ini. Sections name a node or a shard, and the rows of three tables fill them in.
- * topology_check.c checks the topology as a whole. */
+/* Reads topology.ini. A section names a node, a shard or a mail host, and the tables below list its
+ * keys. topology_check.c checks the topology as a whole. */
 #include "ctl/setup/topology.h"
 
 #include <ini.h>
@@ -55,7 +55,7 @@ static const struct setting host_rows[] = {
 
 struct reading {
     struct topology *t;
-    /* what the lines so far have set, to refuse a second time */
+    /* the present section, and a bit for each key that it has set */
     char section[SETTING_ITEM_MAX];
     uint64_t seen;
 };
@@ -67,7 +67,7 @@ bool topology_name_valid(const char *name)
            strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-") == n && name[0] != '-';
 }
 
-/* "node bj1" -> the node, made when it is new. */
+/* Finds the node with this name, or adds it. */
 static enum status node_of(struct topology *t, const char *name, struct topology_node **out_node,
                            struct error *e)
 {

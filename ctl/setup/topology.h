@@ -93,10 +93,10 @@ enum status topology_load(const char *file, struct topology **out_t, struct erro
 enum status topology_parse(const char *file, struct bytes text, struct topology **out_t,
                            struct error *e);
 void topology_free(struct topology *t);
-/* INVALID or TOO_BIG with the reason; fills in defaults and warnings. */
+/* Fills in the defaults and the warnings. Fails with INVALID or TOO_BIG. */
 enum status topology_check(struct topology *t, struct error *e);
 const struct topology_node *topology_find_node(const struct topology *t, const char *name);
-/* Names in the order of first appearance; returns how many. */
+/* Lists the sites in the order of the file, and returns their number. */
 unsigned topology_sites(const struct topology *t, const char *out_sites[NODES_MAX]);
 bool topology_name_valid(const char *name);
 /* Some valid names are reserved. */
@@ -105,7 +105,8 @@ bool topology_node_name_valid(const char *name);
  * sites. NULL: there is none, or there is a choice. */
 const struct topology_host *topology_copy_host(const struct topology *t,
                                                const struct topology_host *h);
-/* The first shard that prefers the site of that mail host. NULL: there is none. */
+/* The first shard that prefers the site of the spare's partner (topology_copy_host). NULL: there is
+ * none, or the partner is a spare too. */
 const struct topology_shard *topology_home_shard(const struct topology *t,
                                                  const struct topology_host *spare);
 

@@ -158,7 +158,7 @@ static void list_add(struct setting_list *l, const char *item)
     }
 }
 
-/* The directory is everywhere; other shards by default, too. */
+/* A shard without a list of members gets all nodes. The directory never has such a list. */
 static enum status fill_members(struct topology *t, struct topology_shard *s, struct error *e)
 {
     bool directory = s == &t->shards[0];
@@ -305,7 +305,7 @@ static unsigned hosts_at(const struct topology *t, const char *site)
     return n;
 }
 
-/* A site whose mail hosts are not named has one. */
+/* A data site without a [host] section gets one mail host, mail-SITE. */
 static enum status fill_hosts(struct topology *t, struct error *e)
 {
     const char *sites[NODES_MAX];

@@ -1,4 +1,3 @@
-/* From a checked topology to the first layout. */
 #include "ctl/setup/topology_layout.h"
 
 #include <stdlib.h>

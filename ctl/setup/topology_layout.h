@@ -6,8 +6,8 @@
 #include "base/random.h"
 #include "ctl/setup/topology.h"
 
-/* Encoded mq.Layout appended to out; *out_cluster is its cluster id. log_key: id of the key that
- * seals mail shards. Nodes are numbered from 1 in the order of the file. Fails with NO_MEMORY. */
+/* Appends the encoded mq.Layout to `out`. log_key: the id of the key that seals mail shards. Nodes
+ * are numbered from 1 in the order of the file. Fails with NO_MEMORY. */
 enum status topology_layout(const struct topology *t, struct random *random, uint64_t now_ms,
                             uint64_t log_key, struct buffer *out, struct uuid *out_cluster);
 

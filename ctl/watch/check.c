@@ -55,7 +55,7 @@ static uint64_t age_ms(const struct checkup *f, uint64_t unix_ms)
     return f->now_ms > unix_ms ? f->now_ms - unix_ms : 0;
 }
 
-/* The node's rules have the last word on what they judge, too. object: NULL for any. */
+/* True if the node has this finding. The doctor must not contradict it. object: NULL for any. */
 static bool finds(const struct checkup *f, const char *id, const char *object)
 {
     for (size_t i = 0; i < f->v->verdict->n_findings; i++) {

@@ -43,7 +43,8 @@ static void take_incident(void *arg, const Mq__DictEntry *e)
     *(Mq__Incident **)arg = mq__incident__unpack(NULL, e->value.len, e->value.data);
 }
 
-/* That of the first argument, or else the newest one. r->incident stays NULL if there is none. */
+/* Reads the incident that the argument names, or else the newest one. r->incident stays NULL if
+ * there is none. */
 static enum status record_read(struct ctl *c, struct record *r)
 {
     char key[JOURNAL_KEY_SIZE] = JOURNAL_INCIDENTS;
