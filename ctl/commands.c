@@ -3,9 +3,8 @@
 
 #define PLANS_MAIL \
     .marks = LEADER | DANGER, .timeout_ms = 600000, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
-#define PLANS_LAYOUT                                                 \
-    .marks = LEADER | DANGER | COMMAND_ENDLESS, .timeout_ms = 30000, \
-    .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
+#define PLANS_LAYOUT \
+    .marks = LEADER | DANGER, .timeout_ms = 30000, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED}
 #define MOVES \
     .marks = LEADER | DANGER, .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED, EXIT_DEGRADED}
 #define MOVE_TEXT                                                                                \
@@ -178,7 +177,6 @@ const struct command commands[] = {
          "explains the names. Without --since you see the last 24 hours.\n\n"
          "--follow goes on until you stop it. With -o json it prints one event on each line.",
      .flags = {"since", "limit", "follow"},
-     .marks = COMMAND_ENDLESS,
      .exits = {EXIT_DEGRADED},
      .examples = {{"events --since 10m", "the last ten minutes"},
                   {"events --follow -o ndjson", "for a program that watches"}},
@@ -248,13 +246,12 @@ const struct command commands[] = {
          "viewer. It listens at 127.0.0.1:7480. Any other address needs TLS, and a password or "
          "certificates for its clients: see [serve] in clusterctl.conf(5). The unit "
          "mailquorum-console runs it.",
-     .marks = COMMAND_ENDLESS,
      .examples = {{"serve --config /etc/mailquorum/console.conf", "as the unit does"}},
      .run = run_serve},
     {.words = "poll",
      .summary = "several screens of one view, again and again",
      .text = "For serve: it prints a line of JSON for each screen, once a second.",
-     .marks = HIDDEN | COMMAND_ENDLESS,
+     .marks = HIDDEN,
      .run = run_poll},
     {.words = "verify",
      .summary = "check that all replicas of each shard are equal",
@@ -344,14 +341,14 @@ const struct command commands[] = {
      .summary = "take back the change that is under way",
      .text = "A node that is being added leaves again, and a node that is leaving stays.",
      .flags = {"no-wait"},
-     .marks = LEADER | COMMAND_ENDLESS,
+     .marks = LEADER,
      .examples = {{"member abort", "the new machine will not come"}},
      .run = run_member_abort},
     {.words = "member watch",
      .summary = "follow the change that is under way",
      .text = "It prints each step, and ends when no node is joining or leaving. The change goes on "
              "if you end this command.",
-     .marks = LEADER | COMMAND_ENDLESS,
+     .marks = LEADER,
      .examples = {{"member watch --timeout 1h", "give up after an hour"}},
      .run = run_member_watch},
     {.words = "join",
@@ -375,7 +372,7 @@ const struct command commands[] = {
              "node can. This ends after 4 hours, or after --for. Status warns half an hour before.",
      .args = "NODE",
      .flags = {"for", "no-wait"},
-     .marks = LEADER | COMMAND_ENDLESS,
+     .marks = LEADER,
      .examples = {{"drain bj1 --for 2h", "bj1 hands its shards over"}},
      .run = run_drain},
     {.words = "undrain",
@@ -383,7 +380,7 @@ const struct command commands[] = {
      .text = "Shards that prefer its site go back there by themselves.",
      .args = "NODE",
      .flags = {"no-wait"},
-     .marks = LEADER | COMMAND_ENDLESS,
+     .marks = LEADER,
      .examples = {{"undrain bj1", "the work is done"}},
      .run = run_undrain},
     {.words = "site suspend",
@@ -402,7 +399,7 @@ const struct command commands[] = {
      .text = "Each node votes again when it has caught up.",
      .args = "SITE",
      .flags = {"no-wait"},
-     .marks = LEADER | COMMAND_ENDLESS,
+     .marks = LEADER,
      .examples = {{"site resume beijing", "the power is back"}},
      .run = run_site_resume},
     {.words = "shard add",

@@ -24,11 +24,8 @@ enum command_mark {
     COMMAND_DANGEROUS = 2,    /* plan, hash or confirmation, and a reason */
     COMMAND_OFFLINE = 4,      /* talks to no node and needs no configuration */
     COMMAND_HIDDEN = 8,       /* for programs and tests: in no list, page or completion */
-    COMMAND_VIEW = 16, /* shows the cluster's health: exit codes 10, 11 and 12 are its answer */
-    /* The command may run until it is stopped, and then calls ctl_endless. --timeout applies to
-     * each request. */
-    COMMAND_ENDLESS = 32,
-    COMMAND_TABLE = 64, /* its answer has a table, so -o csv works */
+    COMMAND_VIEW = 16,  /* shows the cluster's health: exit codes 10, 11 and 12 are its answer */
+    COMMAND_TABLE = 32, /* its answer has a table, so -o csv works */
 };
 
 struct example {
