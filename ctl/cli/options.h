@@ -36,7 +36,7 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     bool deep, messages, eta, closed, all;
     int state; /* Mq__QueueItem__State; 0 = any */
     const char *recipient;
-    const char *from, *out, *ca, *to, *user, *priority, *role, *name, *prefix, *site, *store;
+    const char *from, *out, *ca, *to, *user, *priority, *role, *name, *site, *store;
     const char *old_host, *address, *log_key, *durability, *keep;
     uint64_t for_ms;
     bool no_wait, moved, accept, event, yes, spare;
