@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/cluster_settings.h"
-#include "base/setting_text.h"
 #include "base/text.h"
 #include "ctl/cli/moment.h"
 #include "ctl/client/config.h"

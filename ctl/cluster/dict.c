@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "ctl/client/ctl.h"
-#include "base/text.h"
 
 #define VALUE_BYTES_MAX  65536u /* of an entry; the node checks it, too */
 #define VALUE_READ_BYTES 4096u

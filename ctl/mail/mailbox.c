@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "ctl/client/page.h"
 
 /* ---- list ---- */

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/text.h"
 #include "ctl/mail/queue_read.h"
 #include "ctl/mail/user.h"
 

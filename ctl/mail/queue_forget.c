@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/suggestion.h"
-#include "base/text.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/queue_read.h"
 

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "ctl/client/burst.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/user.h"

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/status.h"
 #include "ctl/output/screen.h"
 #include "proto/words.h"
 

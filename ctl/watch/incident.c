@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "ctl/cli/moment.h"
 #include "ctl/client/config.h"
 #include "ctl/client/event_feed.h"
 #include "ctl/client/journal.h"
