@@ -501,6 +501,7 @@ static void show_next(const struct layout_run *r, struct screen *s)
         screen_note(s,
                     "next: copy each NAME.join of that directory to its machine, and only there. "
                     "Then run as root: clusterctl join NAME.join");
+        screen_note(s, "Keep a copy of the whole directory in a safe place outside both data centres. You need it to replace a machine, and to open a backup.");
         return;
     }
     screen_note(s,
@@ -510,6 +511,10 @@ static void show_next(const struct layout_run *r, struct screen *s)
                 "Do not copy %s to a node. Then run: clusterctl --config "
                 "%s/operator/clusterctl.conf status",
                 r->ca_dir, r->dir);
+    screen_note(s,
+                "Keep a copy of %s and of the log.key of a data node in a safe place outside both "
+                "data centres. Without log.key you cannot restore a backup.",
+                r->ca_dir);
 }
 
 static void show(const struct layout_run *r, struct screen *s)
@@ -538,10 +543,6 @@ static void show(const struct layout_run *r, struct screen *s)
         screen_message(s, "TOPOLOGY", SEVERITY_YELLOW, "", t->warnings[i], "");
     }
     show_next(r, s);
-    screen_note(s,
-                "Keep a copy of %s and of the log.key of a data node in a safe place outside both "
-                "data centres. Without log.key you cannot restore a backup.",
-                r->ca_dir);
     if (r->snapshot != NULL) {
         s->verdict = s->code != EXIT_HEALTHY;
         screen_note(s, "This cluster has a new log.key. Keep the old one for the old backups.");

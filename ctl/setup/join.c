@@ -1,6 +1,7 @@
 #include "ctl/setup/join.h"
 
 #include <errno.h>
+#include <ini.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -46,7 +47,8 @@ static const struct {
     [CONSOLE] = {"clusterctl", "mailquorum-console", "mailquorum-console", CONSOLE_KEY,
                  "start the console at 127.0.0.1:7480, where each local user can read it"},
     [FEED] = {"mailfeed", "mailfeed", "mailfeed", FEED_KEY,
-              "run mailfeed configure, which adds one file to Dovecot and reloads it. Then start "
+              "run mailfeed configure, which adds one file to Dovecot and reloads it, and may lead "
+              "Postfix from the socket of Dovecot to its port 24. Then start "
               "the feed and its guard. No mail is copied, and no user moves, until you say so"},
 };
 
@@ -209,7 +211,8 @@ enum status invitation_begin(struct invitation *i, const struct ctl *c, const Mq
         s = read_log_key(c, layout->log_key, &data[LOG_KEY], e);
     }
     struct path top = path_of(ca, "/..");
-    if (s == OK && access(directory_of(top.text, n->name, FEED).text, F_OK) == 0) {
+    if (s == OK && access(directory_of(top.text, n->name, FEED).text, F_OK) == 0 &&
+        cert_directory_check(top.text, &(struct error){0}) == OK) {
         s = read_parts(top.text, n->name, CONSOLE_CONFIG, data, e);
     }
     size_t size = mq__layout__get_packed_size(layout);
@@ -325,13 +328,69 @@ static enum status compare(const struct join *j, enum part p)
     return s == OK && !same ? STATUS_CONFLICT : s;
 }
 
-/* A new node on a mail host whose feed is enabled needs nothing but its own files. */
+/* The file of `member add` has no configuration of the node. */
+static bool is_from_init(const struct join *j)
+{
+    return j->data[NODE_CONFIG].len > 0 || !has(j, NODE);
+}
+
+/* A new node on a mail host whose feed runs, or has newer keys, needs only its own files. */
 static void keep_the_feed(struct join *j)
 {
-    if (j->installed && j->data[NODE_CONFIG].len == 0 && has(j, NODE) && has(j, FEED) &&
-        spawn_wait(WORDS("systemctl", "--quiet", "is-enabled", services[FEED].unit))) {
+    if (!is_from_init(j) && has(j, FEED) &&
+        (compare(j, FEED_KEY) == STATUS_CONFLICT ||
+         (j->installed &&
+          spawn_wait(WORDS("systemctl", "-q", "is-active", services[FEED].unit))))) {
         memset(&j->data[CONSOLE_CONFIG], 0, (PARTS - CONSOLE_CONFIG) * sizeof(*j->data));
     }
+}
+
+/* Only the file of a new member replaces keys, and never the CA that a feed uses. */
+static bool has_other_keys(const struct join *j)
+{
+    bool other_ca = compare(j, CA) == STATUS_CONFLICT;
+    if (!is_from_init(j)) {
+        return other_ca && compare(j, FEED_KEY) != STATUS_NOT_FOUND;
+    }
+    return other_ca || (has(j, NODE) && compare(j, NODE_KEY) == STATUS_CONFLICT) ||
+           (has(j, FEED) && compare(j, FEED_KEY) == STATUS_CONFLICT);
+}
+
+static enum status on_setting(void *arg, const char *section, const char *key, const char *value,
+                              unsigned line, struct error *e)
+{
+    struct topology_node *n = arg;
+    (void)line;
+    if (strcmp(section, "node") == 0 && strcmp(key, "data_directory") == 0) {
+        text_format(n->data_directory, sizeof(n->data_directory), "%s", value);
+    }
+    return strcmp(section, "node") != 0 || strcmp(key, "name") != 0 || strcmp(value, n->name) == 0
+               ? OK
+               : error_set(e, STATUS_EXISTS,
+                           "this machine is the node %s, and not %s. If that is no longer true, "
+                           "move this file away",
+                           value, n->name);
+}
+
+/* A configuration that exists is kept. So it must be for this node, and it says where data lie. */
+static enum status check_node(struct join *j, struct error *e)
+{
+    struct path file = part_path(j->dir, NODE_CONFIG);
+    ProtobufCBinaryData text = {0};
+    enum status s = OK;
+    ini_max_line = SETTINGS_LINE_BYTES_MAX;
+    if (read_file(file.text, &text, &(struct error){0}) == OK) {
+        s = settings_walk(ini_parse_stream, file.text, (struct bytes){text.data, text.len},
+                          on_setting, &j->node, e);
+    }
+    free(text.data);
+    j->again = compare(j, NODE_KEY) == OK;
+    return s != OK || j->again || !has_data_in_use(j->node.data_directory, j->layout)
+               ? s
+               : error_set(e, STATUS_EXISTS,
+                           "%s has the data of a node. If this is the right machine: stop "
+                           "mailquorumd, move that directory away, and run this again",
+                           j->node.data_directory);
 }
 
 static enum status check_machine(struct join *j)
@@ -354,23 +413,13 @@ static enum status check_machine(struct join *j)
                           "with clusterctl init",
                           j->file->name, j->file->address);
     }
-    j->again = has(j, NODE) && compare(j, NODE_KEY) == OK;
-    if (has(j, NODE) && !j->again && has_data_in_use(j->node.data_directory, j->layout)) {
-        return ctl_refuse(j->c, STATUS_EXISTS,
-                          "%s has the data of a node. If this is the right machine: stop "
-                          "mailquorumd, move that directory away, and run this again",
-                          j->node.data_directory);
-    }
-    /* A configuration of another cluster would be kept, and the new keys would not fit it. */
-    if (j->data[NODE_CONFIG].len + j->data[FEED_CONFIG].len > 0 &&
-        (compare(j, CA) == STATUS_CONFLICT ||
-         (has(j, FEED) && compare(j, FEED_KEY) == STATUS_CONFLICT))) {
+    if (has_other_keys(j)) {
         return ctl_refuse(j->c, STATUS_EXISTS,
                           "%s has other keys: those of another cluster or host, or newer ones. To "
                           "begin again, purge the packages first (\"Remove it\" in quickstart.md)",
                           j->dir);
     }
-    return OK;
+    return has(j, NODE) ? check_node(j, &j->c->error) : OK;
 }
 
 static enum status agree(const struct join *j)
@@ -411,7 +460,9 @@ static enum status write_part(const struct join *j, enum part p, struct error *e
     struct path file = part_path(j->dir, p);
     bool secret = parts[p].kind == SECRET;
     enum status s = compare(j, p);
-    if (s != OK && (s != STATUS_CONFLICT || parts[p].kind != KEPT)) {
+    /* The node's key is the last of its parts. Once it is there, a part that differs is newer. */
+    bool kept = parts[p].kind == KEPT || j->again;
+    if (s != OK && (s != STATUS_CONFLICT || !kept)) {
         /* Half a configuration would be kept for ever, so a file gets its name when it is whole. */
         struct path fresh = path_of(file.text, ".new");
         if (replace_file(fresh.text, j->data[p], secret ? 0600 : 0644, e) != OK) {
@@ -428,7 +479,6 @@ static enum status write_part(const struct join *j, enum part p, struct error *e
                : error_set(e, status_from_errno(errno), "%s: %s", file.text, strerror(errno));
 }
 
-/* The file of `member add` has no configuration, because that depends on --out. */
 static enum status write_parts(const struct join *j, struct error *e)
 {
     enum status s = cert_directory_check(j->dir, e);
@@ -495,9 +545,9 @@ static void show(const struct join *j)
                 j->installed && unlink(file) == 0 ? "%s was deleted, because it had secret keys."
                                                   : "Delete %s now, because it has secret keys.",
                 file);
-    if (!j->installed && has(j, NODE)) {
+    if (!j->installed && !is_from_init(j)) {
         screen_note(s, "next: mailquorumd --config %s/mailquorumd.conf", j->dir);
-    } else if (j->installed && j->data[NODE_CONFIG].len + j->data[FEED_CONFIG].len > 0) {
+    } else if (j->installed && is_from_init(j)) {
         screen_note(s,
                     "next: let the other machines join. Then, as root on a data node: "
                     "clusterctl status");

@@ -66,7 +66,7 @@ static void ask(struct ctl *c, const char *question, char value[ANSWER_SIZE])
 {
     char line[ANSWER_SIZE], answer[ANSWER_SIZE];
     fprintf(c->err, value[0] != '\0' ? "  %s [%s]: " : "  %s: ", question, value);
-    if (fgets(line, sizeof(line), stdin) != NULL && sscanf(line, " %255[^\n]", answer) == 1) {
+    if (fgets(line, sizeof(line), stdin) != NULL && sscanf(line, "%255s", answer) == 1) {
         memcpy(value, answer, ANSWER_SIZE);
     }
 }
@@ -79,7 +79,7 @@ static void ask_for_all(struct ctl *c, struct machine m[HOSTS + 1])
             i == 0 ? "The first mail host, which serves your users now" : "The second mail host");
         ask(c, "Its name, as in the TLS certificate of its Dovecot", m[i].name);
         look_up(&m[i]);
-        ask(c, "The IPv4 address at which the two other machines reach it", m[i].address);
+        ask(c, "Its own IPv4 address, at which the two other machines reach it", m[i].address);
         text_format(m[i].site, sizeof(m[i].site), "site%u", i + 1);
         ask(c, "A name for its data centre, which you cannot change later", m[i].site);
     }
