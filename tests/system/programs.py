@@ -146,16 +146,6 @@ def run(request, build, full, scratch, network):
     return run
 
 
-@pytest.fixture
-def run_on_debian13(run):
-    """run_on_debian13(TARGETS, COMMAND) builds the targets in a container, and runs the command."""
-    def run_there(targets, command):
-        return run("bash", "-c", '. tests/lib/debian13.sh && debian13_run "$@"', "-", targets,
-                   command)
-
-    return run_there
-
-
 class Simulator:
     """Runs tests/sim. `sim --seed N --nodes K --verbose` of the same build repeats a violation."""
 

@@ -84,10 +84,11 @@ class Machine:
         self.network, self.name, self.node, self.host = network, name, node, host
         self.container = f"{network}-{node}"
 
-    def boot(self, image):
+    def boot(self, image, on_this_network=False):
+        network = ["host"] if on_this_network else [
+            self.network, "--network-alias", self.node, "--network-alias", self.host or self.node]
         run("docker", "run", "-d", "--name", self.container, "--hostname", self.host or self.node,
-            "--network", self.network, "--network-alias", self.node, "--cgroupns", "private",
-            "--network-alias", self.host or self.node, "-e", "container=docker",
+            "--network", *network, "--cgroupns", "private", "-e", "container=docker",
             "--tmpfs", "/run:exec", "--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec",
             "--cap-add", "SYS_ADMIN", "--cap-add", "SYS_PTRACE",
             "--security-opt", "seccomp=unconfined", "--security-opt", "apparmor=unconfined",
@@ -97,14 +98,17 @@ class Machine:
     def burn(self):
         run("docker", "kill", self.container)
 
+    def remove(self):
+        run("docker", "rm", "-f", self.container, code=None)
+
     def come_back(self):
         run("docker", "start", self.container)
         self._wait_for_systemd()
 
     def _wait_for_systemd(self):
-        self.pid, self.address = run(
+        self.pid, _, self.address = run(
             "docker", "inspect", "-f", "{{.State.Pid}} {{range .NetworkSettings.Networks}}"
-            "{{.IPAddress}}{{end}}", self.container).stdout.split()
+            "{{.IPAddress}}{{end}}", self.container).stdout.strip().partition(" ")
         self.dovecot = SimpleNamespace(address=self.address)
         eventually(lambda: self.sh("systemctl is-system-running", code=None).stdout.strip()
                    in ("running", "degraded"))
@@ -216,5 +220,5 @@ class Machines(Cluster):
                 print(machine.sh("journalctl -q -o short-precise -u mailfeed -u mailguard -u "
                                  "dovecot | grep -vE 'feed.status|(imap|lmtp)[-(]' | tail -n 60",
                                  code=None).stdout)
-            run("docker", "rm", "-f", machine.container, code=None)
+            machine.remove()
         run("docker", "network", "rm", self.network, code=None)

@@ -13,6 +13,7 @@ import subprocess
 from types import SimpleNamespace
 
 from lib.cluster import Cluster
+from lib.containers import copy_sources
 from lib.dovecot import PASSWORD
 from lib.lab import run
 from lib.machines import BOTH_DOVECOTS, DOVECOT, TOP, Machine
@@ -102,11 +103,9 @@ class Quickstart(Cluster):
             cat ~/.ssh/id_ed25519.pub""").stdout
         for machine in self.machines.values():
             machine.sh("mkdir -p ~/.ssh; cat >~/.ssh/authorized_keys", input=key)
-        sources = self.lab.dir / "sources.tar"
-        run("tar", "-cf", sources, "-C", TOP, "--exclude=./build", "--exclude=./.git", ".")
-        admin.put(sources, "/srv")
         admin.directory = "/srv/mailquorum"
-        admin.sh("mkdir -p /srv/mailquorum/build/deb; tar -xf /srv/sources.tar -C /srv/mailquorum")
+        copy_sources(self.lab, admin.container, admin.directory)
+        admin.sh("mkdir -p /srv/mailquorum/build/deb")
         if "MQ_PACKAGES" in os.environ:
             admin.put(f"{os.environ['MQ_PACKAGES']}/.", "/srv/mailquorum/build/deb")
         return self.machines.values()
@@ -156,5 +155,5 @@ class Quickstart(Cluster):
                 print(machine.node, machine.sh(
                     "journalctl -q -u 'mail*' -u dovecot -u 'postfix*' | "
                     "grep -vE 'feed.status|imap[-(]' | tail -n 40", code=None).stdout)
-            run("docker", "rm", "-f", machine.container, code=None)
+            machine.remove()
         run("docker", "network", "rm", self.network, code=None)

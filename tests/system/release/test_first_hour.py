@@ -4,15 +4,16 @@ It needs Docker. The machines are fresh, and have systemd. At the small size the
 12 or 13. The same machines then show that the units do their work, and that a purge leaves nothing.
 On Debian 12 the second host is a spare. On Debian 13 it has a user of its own.
 """
-import os
 import re
 
 import pytest
 
+from lib.containers import debian_releases
 from lib.quickstart import Quickstart, blocks
 from lib.wait import eventually
 
 pytestmark = pytest.mark.container
+pytest_generate_tests = debian_releases
 ANNA, CHEN, NEWCOMER = "anna@example.org", "chen@example.org", "dora@example.org"
 COMMANDS_MAX = 10
 PURGE = "apt-get purge -y mailfeed mailquorumd clusterctl"
@@ -21,12 +22,6 @@ OUR_FILES = r"""find / -xdev \( -path /var/tmp -o -path /var/log -o -path /var/l
         -prune -o \( -name '*mailquorum*' -o -name '*mailfeed*' -o -name '*mailguard*' \
         -o -name 'clusterctl*' \) -prune -print
     getent passwd mailquorum mailquorum-console mailfeed | cut -d: -f1"""
-
-
-def pytest_generate_tests(metafunc):
-    if "release" in metafunc.fixturenames:
-        drawn = 12 + int(os.environ["MQ_SEED"]) % 2
-        metafunc.parametrize("release", (12, 13) if metafunc.config.getoption("full") else (drawn,))
 
 
 @pytest.fixture
@@ -216,6 +211,7 @@ def test_five_nodes_come_from_a_topology_file(cluster):
     if cluster.applies(build):
         admin.types(build.text)
     admin.types("\n".join(line for line in install.text.splitlines() if "scp" not in line))
+    admin.types("apt-get install -y lintian; lintian --fail-on error,warning build/deb/*.deb")
     for block in blocks("five"):
         admin.types(block.text)
     for node in nodes:

@@ -39,9 +39,8 @@ static void a_certificate_is_yellow_for_thirty_days_and_orange_for_seven(void)
 
 static void of_the_feeds_certificates_the_first_to_end_is_named(void)
 {
-    static struct observed_feed feeds[] = {{"mx1", "beijing", "a", 20 * UINT64_C(86400000)},
-                                           {"mx2", "beijing", "b", 3 * UINT64_C(86400000)},
-                                           {"mx3", "shanghai", "c", AGE_UNKNOWN}};
+    static struct observed_feed feeds[] = {
+        {"mx1", 20 * UINT64_C(86400000)}, {"mx2", 3 * UINT64_C(86400000)}, {"mx3", AGE_UNKNOWN}};
     world(BJ1);
     w.o.feeds = feeds;
     w.o.feeds_n = 3;
