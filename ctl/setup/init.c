@@ -501,7 +501,9 @@ static void show_next(const struct layout_run *r, struct screen *s)
         screen_note(s,
                     "next: copy each NAME.join of that directory to its machine, and only there. "
                     "Then run as root: clusterctl join NAME.join");
-        screen_note(s, "Keep a copy of the whole directory in a safe place outside both data centres. You need it to replace a machine, and to open a backup.");
+        screen_note(s,
+                    "Keep a copy of the whole directory in a safe place outside both data centres. "
+                    "You need it to replace a machine, and to open a backup.");
         return;
     }
     screen_note(s,

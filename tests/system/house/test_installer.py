@@ -38,10 +38,10 @@ class Debian(Fresh):
         return re.findall(f"(?m)^(?:{SERVERS})$", self.sh("cat /proc/[0-9]*/comm", code=None))
 
     def remember_apt(self):
-        self.sh("rm -rf /root/apt; cp -a /etc/apt /root/apt")
+        self.sh("rm -rf /srv/apt; cp -a /etc/apt /srv/apt")
 
     def apt_is_unchanged(self):
-        self.sh("diff -r /root/apt /etc/apt")
+        self.sh("diff -r /srv/apt /etc/apt")
         return "backports" not in self.sh("ls /var/lib/apt/lists")
 
 

@@ -21,9 +21,9 @@ def copy_sources(lab, container, directory):
     sources = lab.dir / "sources.tar"
     run("tar", "-cf", sources, "-C", TOP, "--mode=a+rX", "--exclude=./build", "--exclude=./.git",
         ".")
-    run("docker", "cp", sources, f"{container}:/root")
+    run("docker", "cp", sources, f"{container}:/srv")
     run("docker", "exec", container, "sh", "-ec",
-        f"mkdir -p {directory}; tar -xf /root/sources.tar -C {directory}")
+        f"mkdir -p {directory}; tar -xf /srv/sources.tar -C {directory}")
 
 
 class Fresh:
