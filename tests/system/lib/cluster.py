@@ -164,12 +164,14 @@ class Cluster:
 
     def wait_until_whole(self):
         """Waits until each shard is led from its preferred site, and all its voters follow."""
+        eventually(self.shards_not_whole, equals=[])
+
+    def shards_not_whole(self):
         def is_whole(shard):
             return (shard["leader"] and shard["site"] == shard["preference"][0]
                     and shard["voters_up"] == shard["voters"]
                     and all(each.get("state") in (None, "ok") for each in shard["replicas"]))
-        eventually(lambda: [shard for shard in self.ask("shards")["shards"] if not is_whole(shard)],
-                   equals=[])
+        return [shard for shard in self.ask("shards")["shards"] if not is_whole(shard)]
 
     # ---- clusterctl: `line` is what an operator types after the name of the program
 
