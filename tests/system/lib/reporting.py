@@ -7,6 +7,7 @@ Both sides of the comparison are lists of these rows:
 """
 import contextlib
 import re
+import shutil
 from collections import Counter
 from datetime import datetime
 from pathlib import Path
@@ -74,8 +75,10 @@ class Store(Dovecot):
 
     def back_up(self, user, to):
         """Copies the user to the other store, as a site without Mailquorum does."""
-        # doveadm names its configuration in the environment of its children.
-        self.adm(f"backup -u {user} /usr/bin/env -i PATH=/usr/bin "
+        # doveadm names its configuration in the environment of its children. The /usr of
+        # lib/debian13.py has no env.
+        env = shutil.copy("/usr/bin/env", self.dir)
+        self.adm(f"backup -u {user} {env} -i PATH=/usr/bin "
                  f"/usr/bin/doveadm -c {to.config_file} dsync-server -u {user}")
 
     def hold_lock(self, user):
