@@ -74,7 +74,7 @@ def anonymous_mib_below(process):
 def last_segment(node):
     """The head of each file of the log has the number of its segment."""
     found = [0]
-    for file in (node.dir / "data/log").iterdir():
+    for file in node.dir.glob("data/log/*.log"):
         with suppress(OSError), file.open("rb") as segment:
             found.append(int.from_bytes(segment.read(56)[48:], "little"))
     return max(found)
