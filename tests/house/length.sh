@@ -2,8 +2,8 @@
 # No function of the product has more than 70 lines between its braces. The brace of a function has
 # its own line; this check finds functions by that.
 #
-# No line of C, protobuf, Markdown, Python or shell has more than 100 columns. In an old test that
-# waits to be ported, this holds only for the comments of a .sh file.
+# No line of C, protobuf, Markdown, Python or shell has more than 100 columns. In the shell scripts
+# of tests/bench, this holds only for the comments of a .sh file.
 #
 # No room of ctl/ has more than 25 files.
 source "$(dirname "$0")/lib/house.bash"
@@ -23,9 +23,9 @@ functions() {
 }
 
 columns() {
-    OLD_TESTS=$OLD_TESTS awk '
+    BENCHMARKS=$BENCHMARKS awk '
         length($0) <= 100 { next }
-        FILENAME ~ ENVIRON["OLD_TESTS"] && !(FILENAME ~ /\.sh$/ && /^[ \t]*#/) { next }
+        FILENAME ~ ENVIRON["BENCHMARKS"] && !(FILENAME ~ /\.sh$/ && /^[ \t]*#/) { next }
         { gsub(/[\200-\277]/, "") } # columns, not bytes
         length($0) > 100 { print FILENAME ":" FNR ": " length($0) " columns, at most 100" }' "$@"
 }

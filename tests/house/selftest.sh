@@ -38,7 +38,7 @@ add ctl/errors.h '/* Both return BUSY. */\nenum status one(void);\nenum status t
 add ctl/errors.h 'enum status three(void); /* the errors of one() */'
 add tools/good.sh '#!/bin/sh\necho "$1"'
 add tools/good.py "print('$(printf '%091d' 0)')"
-add tests/lib/old.sh "#!/bin/sh\necho \$1 $(printf '%0100d' 0)"
+add tests/bench/old.sh "#!/bin/sh\necho \$1 $(printf '%0100d' 0)"
 mkdir tests/unit docker packaging debian
 add node/health/finding.c 'const char *finding_name(void)\n{\n    return "STUCK";\n}'
 add docs/messages.md '### STUCK\n## When a command fails\n`BUSY`'
@@ -140,7 +140,7 @@ for file in base/b.c README.md tools/a.py tests/house/a.sh tests/system/mail/tes
     add "$file" "$wide"                         "$file:1: 101 columns"
 done
 add docker/run "#!/bin/sh\n$wide"               'docker/run:2: 101 columns'
-add tests/lib/old.sh "#$wide"                   'tests/lib/old.sh:3: 102 columns'
+add tests/bench/old.sh "#$wide"                   'tests/bench/old.sh:3: 102 columns'
 files 26
 expected+=('ctl/mail/:1: 26 files')
 finds length
@@ -173,7 +173,7 @@ add ctl/errors.h '/* OK if it works. */\nenum status vague(void);' 'ctl/errors.h
 finds errors
 
 add docker/run '#!/bin/sh\necho $1'             'docker/run:2:'
-add tests/lib/old.sh 'cd "$1"'                  'tests/lib/old.sh:3:'
+add tests/bench/old.sh 'cd "$1"'                  'tests/bench/old.sh:3:'
 finds shellcheck
 
 add tools/good.py 'print(unknown)'              'tools/good.py:2:'

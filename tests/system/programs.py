@@ -1,23 +1,9 @@
-"""Fixtures that run one program to its end: a C program of the build, or an old shell script.
+"""Fixtures that run one long program to its end: a tool of the build, or a script of the project.
 
-An old script lies beside its test until somebody ports it. It starts in the top folder, and gets:
-
-    MQ_BUILD_GCC, MQ_BUILD_ASAN, MQ_BUILD   the builds (the fixture `build`)
-    MQ_TMP        an empty directory
-    MQ_SEED       the seed
-    MQ_PATIENCE   a factor for each deadline
-    MQ_FULL       `yes` at the full size, and empty otherwise
-
-It exits with 0 if all is well. It exits with 77, or prints `skipped NAME: WHY`, if this machine
-lacks something. Root can install everything, so for root that is a failure.
-
-Under root a script gets a PID namespace, unless its test has the mark `container`. Old scripts
-signal processes that ended long ago, and a busy machine gives their ids to the processes of other
-tests within minutes. Simulators and fuzzers get none, because they name files by their process id.
-
-Linux shares the processor between sessions first, and only then between their processes
-(autogroup). So a script gets a session of its own, and at the small size each of its nodes, too. In
-one session with all other scripts, a node waits long enough to lose its lead.
+It starts in the top folder, and gets the builds as MQ_BUILD_GCC, MQ_BUILD_ASAN and MQ_BUILD, and an
+empty directory as MQ_TMP. It exits with 0 if all is well. It exits with 77, or prints
+`skipped NAME: WHY`, if this machine lacks something. Root can install everything, so for root that
+is a failure.
 """
 
 import contextlib
@@ -34,8 +20,6 @@ import pytest
 
 TOP = Path(__file__).resolve().parents[2]
 EXIT_SKIPPED = 77
-# The shell stays as process 1. It reaps orphans, and the program takes signals as usual.
-OWN_PIDS = ["unshare", "--pid", "--mount-proc", "--kill-child", "bash", "-c", '"$@"; exit', "-"]
 
 
 class Output(str):
@@ -118,7 +102,7 @@ def scratch(request):
 
 
 @pytest.fixture
-def run(request, build, full, scratch, network):
+def run(request, build, scratch):
     """run(PROGRAM, ARGUMENT..., VARIABLE=VALUE...) returns the Output.
 
     PROGRAM may name a file beside the test. The test fails if the program does, unless `check` is
@@ -129,15 +113,11 @@ def run(request, build, full, scratch, network):
         beside = request.path.parent / program
         command = [str(word) for word in (beside if beside.is_file() else program, *arguments)]
         variables = {"MQ_BUILD_GCC": build.gcc, "MQ_BUILD_ASAN": build.asan,
-                     "MQ_BUILD": build.release, "MQ_FULL": "yes" if full else "",
+                     "MQ_BUILD": build.release,
                      "MQ_TMP": tempfile.mkdtemp(dir=scratch), **variables}
         if nice:  # each simulated world maps new memory: huge pages halve its processor time
             variables["GLIBC_TUNABLES"] = "glibc.malloc.hugetlb=1"
         print("$", *command)
-        is_container = request.node.get_closest_marker("container")
-        if network.own is not None and not nice and not is_container:
-            command = OWN_PIDS + command
-            variables["CLUSTER_WRAP"] = "" if full else "setsid"
         output = follow(command, os.environ | {k: str(v) for k, v in variables.items()}, nice)
         if check:
             judge(Path(program).name, output)

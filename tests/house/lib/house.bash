@@ -10,8 +10,8 @@ HOUSE=$(cd "$(dirname "$0")" && pwd)
 SOURCE=${1:-$(cd "$HOUSE/../.." && pwd)}
 BUILD=${2:-$SOURCE/build/gcc}
 PRODUCT='base proto storage raft node mailhost ctl'
-# The shell tests that wait to be ported.
-OLD_TESTS='^tests/(system|lib|bench)/(.*\.sh|[^.]*)$'
+# The benchmarks in shell.
+BENCHMARKS='^tests/bench/(.*\.sh|[^.]*)$'
 cd "$SOURCE" || exit 2
 
 # Lists our own files below the given folders that match the given names:

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from lib.wait import DEADLINE_SECONDS, TIMEOUT_SECONDS, eventually
 
-PORTS = range(10000, 20000)  # below those of the old scripts and of outgoing connections
+PORTS = range(10000, 20000)  # below those of the benchmarks and of outgoing connections
 LOG_LINES_SHOWN = 20
 LOG_NOISE = re.compile(r"event=(feed\.status|shard\.(changed|added|founded|state)|peer\.connected)"
                        r"|full_compare|(imap|pop3|lmtp)[-(].*: Info: ")
