@@ -81,6 +81,13 @@ const struct cluster_setting cluster_setting_rows[] = {
                       "least time between two automatic failovers of a pair of stores"),
      "for so long after a failover these two hosts are not fenced, and their users do not move",
      false},
+    {SETTING_DURATION("failover", "return_after", S, return_after_ms, SETTING_NEVER, 1000,
+                      365ull * 86400000,
+                      "in the mode auto, users go home by themselves after a failover, when their "
+                      "host has been well and up to date for so long; or never"),
+     "this also holds for an earlier failover. Each user has no mail for some seconds, as with "
+     "clusterctl failback, at any time of the day",
+     false},
     {SETTING_LIST("queue", "takeover", S, takeovers, "",
                   "the last takeover of each store's queue; a failover and clusterctl queue "
                   "takeover write it"),

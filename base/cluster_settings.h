@@ -33,6 +33,7 @@ struct cluster_settings {
     uint64_t client_bytes_max, client_requests_max, node_bytes_max, node_requests_max;
     uint64_t feature_level;
     uint64_t delay_max_ms, lag_max_ms, interval_min_ms;
+    uint64_t return_after_ms;        /* 0: never */
     int mode;                        /* enum failover_mode of proto/states.h, less MODE_OBSERVE */
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to;     /* STORE=TARGETS, or STORE=off */

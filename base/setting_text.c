@@ -32,7 +32,9 @@ static void duration_format(uint64_t ms, char *text, size_t size)
 const char *setting_number_format(const struct setting *row, uint64_t value, char *text,
                                   size_t size)
 {
-    if (row->type == SETTING_TYPE_BYTES) {
+    if (value == 0 && setting_takes_never(row)) {
+        snprintf(text, size, SETTING_NEVER);
+    } else if (row->type == SETTING_TYPE_BYTES) {
         bytes_format(value, text, size);
     } else if (row->type == SETTING_TYPE_DURATION) {
         duration_format(value, text, size);

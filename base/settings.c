@@ -150,6 +150,10 @@ static enum status number_set(const struct setting *row, const char *value, uint
     uint64_t number;
     bool ok;
     const char *like;
+    if (setting_takes_never(row) && strcmp(value, SETTING_NEVER) == 0) {
+        *out_value = 0;
+        return OK;
+    }
     if (row->type == SETTING_TYPE_BYTES) {
         ok = setting_parse_bytes(value, &number);
         like = "a size such as 64KB or 10GB";

@@ -26,6 +26,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/buffer.h"
 #include "base/error.h"
@@ -35,6 +36,7 @@
 #define SETTINGS_TABLE_MAX      128
 #define SETTING_LIST_MAX        32
 #define SETTING_ITEM_MAX        160
+#define SETTING_NEVER           "never" /* a duration with this default takes the word, as 0 */
 
 enum setting_type {
     SETTING_TYPE_STRING,   /* char[size] */
@@ -62,6 +64,11 @@ struct setting {
     const char *choices;  /* "data|witness|standby" */
     const char *help;
 };
+
+static inline bool setting_takes_never(const struct setting *row)
+{
+    return row->fallback != NULL && strcmp(row->fallback, SETTING_NEVER) == 0;
+}
 
 #define SETTING_STRING(section, key, type, field, fallback, help)                             \
     {                                                                                         \

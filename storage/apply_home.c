@@ -7,7 +7,8 @@
  *   lead     the home leads each mailbox that it has, however long it is silent (apply_store.c)
  *   set      an administrator names the next home, of one user or of all users of a store. Nothing
  *            else changes yet
- *            An automatic failover does the same (node/failover/arbiter.h)
+ *            An automatic failover does the same (node/failover/arbiter.h), and marks its users.
+ *            An automatic return moves only marked users. Each switchover removes the mark
  *   release  only in a switchover: the feed of the home serves the user no more, and the next home
  *            has all mail. The home may take this back until the next step
  *   confirm  the feed of the next home is ready: it lets no copy of the old home's mail in any
@@ -95,6 +96,7 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64
         struct home h = {.store = store,
                          .generation = above + 1,
                          .arrived = owner.home.arrived && owner.home.store == 0,
+                         .displaced = owner.home.displaced && owner.home.next == store,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
     }
@@ -165,6 +167,7 @@ static void order(struct apply *a, struct bytes user, struct owner_row *owner, u
         h.next = store == h.store ? 0 : store;
         h.stage = waits ? MOVE_WAITS : MOVE_FORCED;
         h.vouched = waits && c->old_host[0] != '\0';
+        h.displaced = h.displaced && !c->planned;
     }
     change_home(a, user, owner, &h);
 }
@@ -233,6 +236,17 @@ static bool walk_next(struct apply *a, struct walk *w)
     return false;
 }
 
+/* The number of the last takeover of this store, in the cluster of the fence; 0: there was none. */
+static uint64_t last_takeover(struct apply *a, uint32_t store, const Mq__UserFence *fence,
+                              struct key *out_key)
+{
+    struct bytes row;
+    *out_key = (struct key){.data = "takeover", .size = 12};
+    put_be32(out_key->data + 8, store);
+    bool found = rows_get(a->rows, TABLE_SYSTEM, out_key, &row) && row.size == 16;
+    return found && get_be64(row.data) == fence->cluster ? get_be64(row.data + 8) : 0;
+}
+
 /* A former leader may send the order again, when the users have long come back. */
 static enum status take_over(struct apply *a, const Mq__HomeMove *c)
 {
@@ -240,14 +254,11 @@ static enum status take_over(struct apply *a, const Mq__HomeMove *c)
                      .from = rows_store_find(a->rows, apply_text(c->store)),
                      .to = rows_store_find(a->rows, apply_text(c->to))};
     const struct store_row *to = w.to == 0 ? NULL : rows_store_state(a->rows, w.to, false);
-    struct key k = {.data = "takeover", .size = 12};
-    struct bytes old;
+    struct key k;
     uint8_t row[16];
-    put_be32(k.data + 8, w.from);
     put_be64(row, c->takeover->cluster);
     put_be64(row + 8, c->takeover->term);
-    if (w.from == 0 || (rows_get(a->rows, TABLE_SYSTEM, &k, &old) && old.size == sizeof(row) &&
-                        memcmp(old.data, row, 8) == 0 && memcmp(old.data, row, 16) >= 0)) {
+    if (w.from == 0 || last_takeover(a, w.from, c->takeover, &k) >= c->takeover->term) {
         return a->rows->failed;
     }
     rows_put(a->rows, TABLE_SYSTEM, &k, (struct bytes){row, sizeof(row)});
@@ -255,6 +266,7 @@ static enum status take_over(struct apply *a, const Mq__HomeMove *c)
     while (has_copies && walk_next(a, &w)) {
         struct home h = w.owner.home;
         if (h.next == 0 || home_move_is_planned(h.stage)) {
+            h.displaced = h.next != w.to; /* else an operator wants the user there */
             h.generation += h.next != 0;
             h.next = w.to;
             h.stage = MOVE_AUTOMATIC;
@@ -266,11 +278,37 @@ static enum status take_over(struct apply *a, const Mq__HomeMove *c)
     return a->rows->failed;
 }
 
+/* As a failback, this also ends the takeover of users who have not left yet. */
+static enum status bring_back(struct apply *a, const Mq__HomeMove *c)
+{
+    Mq__HomeSet each = MQ__HOME_SET__INIT;
+    uint32_t to = rows_store_find(a->rows, apply_text(c->to));
+    uint32_t homes[] = {rows_store_find(a->rows, apply_text(c->store)), to};
+    const struct store_row *row = to == 0 ? NULL : rows_store_state(a->rows, to, false);
+    struct key k;
+    if (homes[0] == 0 || row == NULL || row->stage != STORE_REPORTED ||
+        last_takeover(a, to, c->returns, &k) >= c->returns->term) {
+        return a->rows->failed;
+    }
+    each.planned = true;
+    for (unsigned i = 0; i < 2; i++) {
+        for (struct walk w = {.move = c, .from = homes[i], .to = to}; walk_next(a, &w);) {
+            if (w.owner.home.displaced) {
+                order(a, (struct bytes){w.name, w.size}, &w.owner, to, &each);
+            }
+        }
+    }
+    return a->rows->failed;
+}
+
 /* This reads each user of the shard twice, so that a refusal has changed nothing. */
 enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
 {
     if (c->takeover != NULL) {
         return take_over(a, c);
+    }
+    if (c->returns != NULL) {
+        return bring_back(a, c);
     }
     Mq__HomeSet each = MQ__HOME_SET__INIT;
     struct walk first = {.move = c, .from = rows_store_find(a->rows, apply_text(c->store))};

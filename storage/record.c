@@ -294,11 +294,13 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     w64(&p, r->day.counted);
     w8(&p, (uint8_t)r->site.size);
     wbytes(&p, r->site.data, r->site.size);
-    if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived || r->home.stage != 0) {
+    if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived || r->home.stage != 0 ||
+        r->home.displaced) {
         w64(&p, r->home.repair_ms);
         w8(&p, r->home.repair);
         w32(&p, r->moves_to);
-        w8(&p, (uint8_t)(r->home.arrived | r->home.vouched << 1 | r->home.stage << 2));
+        w8(&p, (uint8_t)(r->home.arrived | r->home.vouched << 1 | r->home.stage << 2 |
+                         r->home.displaced << 7));
     }
     bool names_copy = r->home.repair != 0 && r->home.repair_store != 0;
     if (names_copy || (r->home.repair != 0 && r->home.undelete.since_ms != 0)) {
@@ -340,7 +342,8 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     uint8_t bits = more ? r8(&e) : 0;
     out_r->home.arrived = (bits & 1) != 0;
     out_r->home.vouched = (bits & 2) != 0;
-    out_r->home.stage = bits >> 2;
+    out_r->home.stage = (bits >> 2) & 31;
+    out_r->home.displaced = (bits & 128) != 0;
     more = e.left > 0;
     out_r->home.undelete.since_ms = more ? r64(&e) : 0;
     out_r->home.undelete.folder = more ? r64(&e) : 0;

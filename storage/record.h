@@ -185,6 +185,7 @@ struct home {
     uint64_t changed_ms;      /* for the watch of the feeds (query_home.c) */
     struct undelete undelete; /* belongs to the repair */
     bool arrived;             /* it was the home in the shard that the user had before */
+    bool displaced;           /* a takeover has moved the user, and no switchover has since */
 };
 enum owner_stage {
     OWNER_LIVES,

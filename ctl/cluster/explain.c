@@ -121,8 +121,8 @@ static void show_stage(const Mq__PairView *p, struct screen *s)
 
 static json_t *show_pair(const Mq__PairView *p, struct screen *s)
 {
-    char moment[MOMENT_TEXT_SIZE];
-    json_t *conditions = json_array();
+    char moment[MOMENT_TEXT_SIZE], spans[2][SPAN_TEXT_SIZE];
+    json_t *conditions = json_array(), *returning = json_array();
     show_stage(p, s);
     for (size_t i = 0; i < p->n_conditions; i++) {
         /* Before a host is lost, the wait for its lease would read as a fault. */
@@ -139,11 +139,19 @@ static json_t *show_pair(const Mq__PairView *p, struct screen *s)
     if (p->moved_ms != 0) {
         screen_line(s, "  The last failover was at %s", moment_format(p->moved_ms, moment));
     }
-    return json_pack("{s:[o, o], s:s, s:o, s:o, s:o}", "stores", json_text(p->stores[0]),
+    for (size_t i = 0; i < p->n_returning; i++) {
+        screen_line(s,
+                    "  The users of %s go home by themselves when both hosts have been well, up to "
+                    "date and not paused for %s (failover.return_after). So far: %s",
+                    text_word(p->returning[i], "STORE"), span_format(p->return_after_ms, spans[0]),
+                    span_format(p->well_ms, spans[1]));
+        json_array_append_new(returning, json_text(p->returning[i]));
+    }
+    return json_pack("{s:[o, o], s:s, s:o, s:o, s:o, s:o}", "stores", json_text(p->stores[0]),
                      json_text(p->stores[1]), "stage", words_pair_stage(p->stage), "since",
                      json_time(p->since_ms), "moved",
                      p->moved_ms != 0 ? json_time(p->moved_ms) : json_null(), "conditions",
-                     conditions);
+                     conditions, "returning", returning);
 }
 
 static enum status explain_failover(struct ctl *c)

@@ -323,10 +323,24 @@ void status_view_judge(const struct admin *admin, bool quorum, status_judged *ju
     }
 }
 
+static void show_arbiter(void *arg, const struct observation *o, const Mq__StatusView *v,
+                         const struct verdict *verdict)
+{
+    (void)o;
+    (void)verdict;
+    arbiter_see(arg, v);
+}
+
 void status_view_tick(struct admin *admin, uint64_t now_ms)
 {
     struct forecaster *f = &admin->forecaster;
-    if (!admin->self->data->bootstrapped || !forecaster_advance(f, now_ms)) {
+    if (!admin->self->data->bootstrapped) {
+        return;
+    }
+    if (arbiter_wants_view(&admin->arbiter, now_ms)) {
+        status_view_judge(admin, true, show_arbiter, &admin->arbiter);
+    }
+    if (!forecaster_advance(f, now_ms)) {
         return;
     }
     struct build *b = build_new(admin, &(struct asked){.local = true}, false);

@@ -97,6 +97,7 @@ static void put_in_force(struct cluster_config *own, const struct cluster_settin
     own->delay_max_ms = s->delay_max_ms;
     own->lag_max_ms = s->lag_max_ms;
     own->interval_min_ms = s->interval_min_ms;
+    own->return_after_ms = s->return_after_ms;
     own->paused = s->paused;
     own->mode = MODE_OBSERVE + (unsigned)s->mode;
     host_tune(own->self->host, &t);

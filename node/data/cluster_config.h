@@ -36,7 +36,7 @@ struct cluster_config {
     struct setting_list user_shards; /* node/data/user_rule.h */
     struct setting_list copy_to, takeovers, alone;
     char emergency[SETTING_TEXT_MAX];
-    uint64_t delay_max_ms, lag_max_ms, interval_min_ms;
+    uint64_t delay_max_ms, lag_max_ms, interval_min_ms, return_after_ms;
     bool paused;
     enum failover_mode mode; /* not known before the first settings are read */
     char problem[200];       /* about a setting that could not be taken; empty = none */

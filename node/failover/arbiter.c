@@ -12,10 +12,13 @@
 #include "node/net/link.h"
 #include "node/request/request_advance.h"
 #include "node/self.h"
+#include "proto/mail_sums.h"
 #include "proto/net/loop.h"
 #include "proto/queue_order.h"
+#include "proto/record_age.h"
 
 #define LOOK_MS 100u
+#define VIEW_MS 1000u
 
 /* ---- the facts ---- */
 
@@ -95,11 +98,63 @@ static void gather(const struct arbiter *a, const struct pair *p, unsigned slot,
                                .wall_ms = clock_wall_ms(&clock_system),
                                .interval_min_ms = s->cluster_config->interval_min_ms,
                                .frail_ms = a->looked_ms - a->sturdy_ms[slot],
+                               .return_after_ms = s->cluster_config->return_after_ms,
+                               .well_ms = a->looked_ms - a->unwell_ms[slot],
+                               .caught_up = a->caught_up[slot],
                                .led = has_leaders(s),
                                .ordered = true};
     for (size_t i = 0; i < f->n_shards; i++) {
         shard_id shard = f->shards[i]->shard;
         out->ordered &= shard == SHARD_DIRECTORY || a->orders[slot][shard].done == p->number;
+    }
+}
+
+static bool will_return(const struct arbiter *a, const struct pair *p)
+{
+    const struct cluster_config *c = a->grants.service->cluster_config;
+    return (p->away[0] || p->away[1]) && c->mode == MODE_AUTO && c->return_after_ms != 0;
+}
+
+/* A node that has stood still has not seen whether the hosts were well. */
+static void time_return(struct arbiter *a, const struct pair *p, unsigned slot, uint64_t gap_ms)
+{
+    struct pair_facts facts;
+    bool counts = will_return(a, p) && gap_ms < PAIR_SILENT_MS;
+    if (counts) {
+        gather(a, p, slot, &facts);
+        a->wants_view = true;
+    }
+    if (!counts || !pair_plan_is_well(&facts)) {
+        a->unwell_ms[slot] = a->looked_ms;
+    }
+}
+
+bool arbiter_wants_view(struct arbiter *a, uint64_t now_ms)
+{
+    bool wants = a->wants_view && now_ms - a->viewed_ms >= VIEW_MS;
+    a->viewed_ms = wants ? now_ms : a->viewed_ms;
+    return wants;
+}
+
+static bool has_caught_up(const Mq__StatusView *v, const struct mail_sums *sums, const char *store)
+{
+    struct mail_sum x = mail_sums_store(sums, store);
+    return record_age_of(v, store, x.complete_ms).state <= RECORD_SLOW &&
+           (x.waiting_messages == 0 || record_ms_since(v, x.waiting_ms) <= v->delay_max_ms);
+}
+
+/* An election hides the counts for a moment. That is no fault of a host. */
+void arbiter_see(struct arbiter *a, const Mq__StatusView *v)
+{
+    const struct service *s = a->grants.service;
+    struct mail_sums sums;
+    struct pairs all;
+    mail_sums_read(v, &sums);
+    pairs_read(s->cluster_config->settings, &s->self->layout->cluster, &all);
+    for (unsigned slot = 0; sums.whole && slot < PAIRS_MAX; slot++) {
+        const struct pair *p = &all.slots[slot];
+        a->caught_up[slot] = p->number != 0 && has_caught_up(v, &sums, p->stores[0]) &&
+                             has_caught_up(v, &sums, p->stores[1]);
     }
 }
 
@@ -164,17 +219,26 @@ static void on_ordered(struct request *r, const struct response *response)
     o->asked = 0;
 }
 
-static void order_moves(struct arbiter *a, unsigned slot, struct pair *p)
+/* Orders the takeover or the return that the plan has. */
+static void order_moves(struct arbiter *a, unsigned slot, struct pair *p,
+                        const struct pair_plan *plan)
 {
     const struct layout *layout = a->grants.service->self->layout;
-    Mq__UserFence takeover = MQ__USER_FENCE__INIT;
+    unsigned to = plan->returns ? plan->returner : 1;
+    Mq__UserFence fence = MQ__USER_FENCE__INIT;
     Mq__HomeMove move = MQ__HOME_MOVE__INIT;
     Mq__Command c = MQ__COMMAND__INIT;
-    takeover.cluster = get_be64(layout->cluster.bytes);
-    takeover.term = p->number;
-    move.store = p->stores[0];
-    move.to = p->stores[1];
-    move.takeover = &takeover;
+    fence.cluster = get_be64(layout->cluster.bytes);
+    fence.term = p->number;
+    move.store = p->stores[1 - to];
+    move.to = p->stores[to];
+    if (plan->returns) { /* a host that is well has been heard */
+        move.site = grants_find(&a->grants, move.to)->ask->site;
+        move.planned = true;
+        move.returns = &fence;
+    } else {
+        move.takeover = &fence;
+    }
     c.body_case = MQ__COMMAND__BODY_HOME_MOVE;
     c.home_move = &move;
     for (size_t i = 0; i < layout->message->n_shards; i++) {
@@ -211,11 +275,11 @@ static void advance(struct arbiter *a, struct pairs *all, unsigned slot)
     }
     if (p->stage == PAIR_UNARMED && (!plan.holds[PAIR_IS_PAIRED] || is_shadowed(all, p))) {
         write_pair(a, slot, NULL, reason);
-    } else if (plan.next.stage != p->stage) {
+    } else if (plan.next.stage != p->stage || (plan.returns && facts.ordered)) {
         pair_words_change(&facts, &plan, &s);
         write_pair(a, slot, &plan.next, reason);
-    } else if (p->stage == PAIR_TAKEN) {
-        order_moves(a, slot, p);
+    } else if (p->stage == PAIR_TAKEN || plan.returns) {
+        order_moves(a, slot, p, &plan);
     }
 }
 
@@ -259,7 +323,9 @@ void arbiter_tick(struct arbiter *a, uint64_t now_ms)
     if (now_ms - a->looked_ms < LOOK_MS || s->cluster_config->settings == NULL || self->stopping) {
         return;
     }
+    uint64_t gap_ms = now_ms - a->looked_ms;
     a->looked_ms = now_ms;
+    a->wants_view = false;
     bool leads = shards_leader(s->shards, SHARD_DIRECTORY) == self->me->node;
     pairs_read(s->cluster_config->settings, &self->layout->cluster, &all);
     for (unsigned slot = 0; slot < PAIRS_MAX; slot++) {
@@ -269,6 +335,7 @@ void arbiter_tick(struct arbiter *a, uint64_t now_ms)
             survives(s, grants_find(&a->grants, p->stores[1]))) {
             a->sturdy_ms[slot] = now_ms;
         }
+        time_return(a, p, slot, gap_ms);
         if (leads && p->number != 0 && !a->writes) {
             advance(a, &all, slot);
         }
@@ -296,6 +363,14 @@ static void explain(const struct arbiter *a, unsigned slot, struct arbiter_row *
     row->view.moved_ms = row->pair.moved_ms;
     row->view.replaced = facts.hosts[1].unpaired;
     row->view.conditions = row->pointers;
+    row->view.returning = row->returning;
+    row->view.well_ms = facts.well_ms;
+    row->view.return_after_ms = facts.return_after_ms;
+    for (unsigned i = 0; will_return(a, &row->pair) && i < 2; i++) {
+        if (row->pair.away[i]) {
+            row->returning[row->view.n_returning++] = row->stores[i];
+        }
+    }
     for (unsigned i = 0; row->pair.stage == PAIR_UNARMED && i < 2; i++) {
         if (facts.hosts[i].done != row->pair.number && !facts.hosts[i].stops) {
             row->view.still_armed = row->stores[i];

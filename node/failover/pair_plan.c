@@ -95,6 +95,30 @@ static enum pair_stage next_stage(const struct pair_facts *f, enum pair_conditio
     return p->stage;
 }
 
+static bool is_well(const struct pair_host *h)
+{
+    return is_heard(h) && h->ready && h->sick_ms == 0 && !h->stops && !h->unpaired;
+}
+
+/* A switchover needs both hosts. The pair need not be armed, because no host gets fenced. */
+bool pair_plan_is_well(const struct pair_facts *f)
+{
+    return f->automatic && !f->paused && f->pair.stage < PAIR_REFUSED && f->caught_up &&
+           is_well(&f->hosts[0]) && is_well(&f->hosts[1]);
+}
+
+/* A change of the stage goes first, so that each record has one reason. */
+static void plan_return(const struct pair_facts *f, struct pair_plan *p)
+{
+    p->returner = !f->pair.away[0];
+    p->returns = f->pair.away[p->returner] && p->next.stage == f->pair.stage && f->led &&
+                 pair_plan_is_well(f) && f->return_after_ms != 0 &&
+                 f->well_ms >= f->return_after_ms;
+    if (p->returns && f->ordered) {
+        p->next.away[p->returner] = false;
+    }
+}
+
 void pair_plan(const struct pair_facts *f, struct pair_plan *out)
 {
     *out = (struct pair_plan){.next = f->pair};
@@ -105,11 +129,15 @@ void pair_plan(const struct pair_facts *f, struct pair_plan *out)
         unsigned lost = out->host[PAIR_HAS_LOSS];
         memcpy(out->next.stores[0], f->pair.stores[lost], sizeof(out->next.stores[0]));
         memcpy(out->next.stores[1], f->pair.stores[1 - lost], sizeof(out->next.stores[1]));
+        out->next.away[0] = f->pair.away[lost];
+        out->next.away[1] = f->pair.away[1 - lost];
         out->next.failed_ms = f->wall_ms - f->hosts[lost].silent_ms - f->hosts[lost].sick_ms;
     }
     if (f->pair.stage == PAIR_REFUSED && out->next.stage == PAIR_TAKEN) {
         out->next.moved_ms = f->wall_ms;
+        out->next.away[0] = true;
     }
+    plan_return(f, out);
 }
 
 struct pair_place pair_place_of(const struct pair *p, unsigned host, uint64_t lag_max_ms)

@@ -14,6 +14,7 @@ struct pair {
     uint64_t number;
     /* Unix times; 0: never. failed_ms: when the lost host last served. moved_ms: the last TAKEN. */
     uint64_t since_ms, failed_ms, moved_ms;
+    bool away[2]; /* a takeover has moved the users of this store, and no return has followed */
 };
 
 /* The last word of a host (mq.HostLeaseAsk). A host that was never heard has only silent_ms. */
@@ -33,7 +34,10 @@ struct pair_facts {
     uint64_t wall_ms, interval_min_ms;
     uint64_t frail_ms; /* so long both hosts have been vital */
     bool led;          /* this node reaches a leader of each shard */
-    bool ordered;      /* TAKEN: each shard has the order */
+    bool ordered;      /* each shard has the order of this record: the takeover, or the return */
+    uint64_t return_after_ms; /* 0: never */
+    uint64_t well_ms;         /* so long pair_plan_is_well() has held without a break */
+    bool caught_up; /* both stores have reported their mail, and none waits too long for its copy */
 };
 
 enum pair_condition {
@@ -61,9 +65,13 @@ struct pair_plan {
     bool holds[PAIR_CONDITIONS];
     unsigned host[PAIR_CONDITIONS]; /* the index of the host that a condition is about, if any */
     enum pair_condition lacks;      /* the first that does not hold for the next step */
+    bool returns;                   /* the users of the host `returner` go home now */
+    unsigned returner;
 };
 
 void pair_plan(const struct pair_facts *f, struct pair_plan *out);
+/* Does this moment count for failover.return_after? */
+bool pair_plan_is_well(const struct pair_facts *f);
 /* What the host with this index must know. */
 struct pair_place pair_place_of(const struct pair *p, unsigned host, uint64_t lag_max_ms);
 

@@ -79,6 +79,14 @@ void pair_words_condition(const struct pair_facts *f, const struct pair_plan *p,
 void pair_words_change(const struct pair_facts *f, const struct pair_plan *p, struct sentence *s)
 {
     const char *first = p->next.stores[0], *second = p->next.stores[1];
+    if (p->returns) {
+        char span[SPAN_TEXT_SIZE];
+        sentence_add(s,
+                     "%s has been well for %s, so the cluster sends home the users that its "
+                     "failover has moved (failover.return_after)",
+                     p->next.stores[p->returner], span_format(f->well_ms, span));
+        return;
+    }
     switch (p->next.stage) {
         case PAIR_UNARMED:
             if (f->pair.stage == PAIR_MOVED) {

@@ -1,4 +1,4 @@
-/* failover.pair.SLOT = CLUSTER STORE STORE STAGE FAILED_MS MOVED_MS */
+/* failover.pair.SLOT = CLUSTER STORE STORE STAGE FAILED_MS MOVED_MS AWAY, a bit for each store */
 #include "node/failover/pairs.h"
 
 #include <inttypes.h>
@@ -12,15 +12,17 @@ _Static_assert(NAME_MAX_BYTES == 63, "decode() has this number");
 static bool decode(const Mq__Setting *s, const struct uuid *cluster, struct pair *p)
 {
     char id[UUID_TEXT_SIZE];
-    unsigned stage;
+    unsigned stage, away = 0;
     uuid_format(cluster, id);
     *p = (struct pair){.number = s->version, .since_ms = s->changed_ms};
     if (strncmp(s->value, id, strlen(id)) != 0 ||
-        sscanf(s->value + strlen(id), "%63s %63s %u %" SCNu64 " %" SCNu64, p->stores[0],
-               p->stores[1], &stage, &p->failed_ms, &p->moved_ms) != 5) {
+        sscanf(s->value + strlen(id), "%63s %63s %u %" SCNu64 " %" SCNu64 " %u", p->stores[0],
+               p->stores[1], &stage, &p->failed_ms, &p->moved_ms, &away) < 5) {
         return false;
     }
     p->stage = (enum pair_stage)stage;
+    p->away[0] = (away & 1) != 0;
+    p->away[1] = (away & 2) != 0;
     return stage < PAIR_STAGES;
 }
 
@@ -43,8 +45,8 @@ void pairs_encode(const struct pair *p, unsigned slot, const struct uuid *cluste
     char id[UUID_TEXT_SIZE];
     uuid_format(cluster, id);
     snprintf(out_key, PAIR_KEY_SIZE, PAIR_SETTING "%u", slot);
-    snprintf(out_value, PAIR_VALUE_SIZE, "%s %s %s %u %" PRIu64 " %" PRIu64, id, p->stores[0],
-             p->stores[1], p->stage, p->failed_ms, p->moved_ms);
+    snprintf(out_value, PAIR_VALUE_SIZE, "%s %s %s %u %" PRIu64 " %" PRIu64 " %d", id, p->stores[0],
+             p->stores[1], p->stage, p->failed_ms, p->moved_ms, p->away[0] + 2 * p->away[1]);
 }
 
 static unsigned rank(const struct pair *p, unsigned host)

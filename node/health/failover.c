@@ -11,6 +11,28 @@ static uint64_t homes_of(const struct mail_sums *sums, const char *store)
     return mail_sums_store(sums, store).homes;
 }
 
+static bool is_returning(const Mq__PairView *p)
+{
+    return p->n_returning > 0 && strcmp(p->returning[0], p->stores[0]) == 0;
+}
+
+/* Ends the advice. otherwise: the words before a failback that only an operator would start. */
+static void advise_return(const Mq__StatusView *v, const Mq__PairView *p, const char *otherwise,
+                          struct sentence *s)
+{
+    char span[SPAN_TEXT_SIZE];
+    const Mq__FeedView *feed = record_feed(v, p->stores[0]);
+    if (is_returning(p)) {
+        sentence_add(s, "Its users go home by themselves when it has been well for %s%s. Sooner",
+                     span_format(p->return_after_ms, span),
+                     v->paused ? " after clusterctl resume" : "");
+    } else {
+        sentence_add(s, "%s", otherwise);
+    }
+    sentence_add(s, ": clusterctl failback %s",
+                 text_word(feed != NULL ? feed->status->site : "", "SITE"));
+}
+
 static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struct mail_sums *sums,
                      struct findings *f)
 {
@@ -28,10 +50,10 @@ static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struc
         sentence_add(&s, "store %s serves all %s. It took over from %s %s ago", survivor,
                      COUNT(homes_of(sums, survivor), "user", "users"), lost,
                      span_format(at->since_ms, span));
-        text_format(at->next, sizeof(at->next),
-                    "bring %s back. It catches up by itself. Then: clusterctl failback %s",
-                    text_word(feed != NULL ? feed->status->host : "", "the lost host"),
-                    text_word(feed != NULL ? feed->status->site : "", "SITE"));
+        finding_next(at, &s);
+        sentence_add(&s, "bring %s back. ",
+                     text_word(feed != NULL ? feed->status->host : "", "the lost host"));
+        advise_return(v, p, "It catches up by itself. Then", &s);
         return;
     }
     if (empty) {
@@ -50,13 +72,13 @@ static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struc
 
 static void away(const Mq__StatusView *v, const Mq__PairView *p, struct findings *f)
 {
-    const Mq__FeedView *feed = record_feed(v, p->stores[0]);
+    struct sentence s;
     struct finding *at = findings_add(f, FINDING_FAILED_OVER, SEVERITY_BLUE, p->stores[0]);
     text_format(at->text, sizeof(at->text),
                 "store %s serves no user, after a failover or a switchover", p->stores[0]);
-    text_format(at->next, sizeof(at->next),
-                "when its host is well, and nobody works on it: clusterctl failback %s",
-                text_word(feed != NULL ? feed->status->site : "", "SITE"));
+    finding_next(at, &s);
+    sentence_add(&s, "%s", is_returning(p) ? "wait. " : "");
+    advise_return(v, p, "when its host is well, and nobody works on it", &s);
 }
 
 /* p: NULL for a store without a pair. */

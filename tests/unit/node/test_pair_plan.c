@@ -25,7 +25,7 @@ static enum pair_stage step(void)
     struct pair_plan p;
     struct sentence s;
     pair_plan(&f, &p);
-    if (p.next.stage != f.pair.stage) {
+    if (p.next.stage != f.pair.stage || (p.returns && f.ordered)) {
         struct pair_host first = f.hosts[0];
         bool swapped = strcmp(p.next.stores[0], f.pair.stores[0]) != 0;
         sentence_init(&s, said, sizeof(said));
@@ -125,6 +125,83 @@ static void an_old_pair_does_not_hide_an_armed_one(void)
     CHECK_EQ(host, 0);
 }
 
+/* Shanghai has been lost, and has been back for an hour. */
+static void begin_returned(void)
+{
+    begin_armed();
+    silence(1, HOUR_MS);
+    CHECK_EQ(step(), PAIR_REFUSED);
+    f.hosts[1].done = f.pair.number;
+    CHECK_EQ(step(), PAIR_TAKEN);
+    f.ordered = true;
+    CHECK_EQ(step(), PAIR_MOVED);
+    silence(0, 0);
+    f.caught_up = true;
+    CHECK(!pair_plan_is_well(&f)); /* it lacks the map */
+    f.hosts[0].done = f.pair.number;
+    CHECK_EQ(step(), PAIR_UNARMED);
+    f.ordered = false;
+    f.return_after_ms = f.well_ms = HOUR_MS;
+}
+
+static const char *returner(void)
+{
+    struct pair_plan p;
+    pair_plan(&f, &p);
+    return p.returns ? f.pair.stores[p.returner] : "";
+}
+
+static void users_go_home_once_when_their_host_has_been_well_long_enough(void)
+{
+    begin_returned();
+    f.well_ms--;
+    CHECK_STR_EQ(returner(), "");
+    f.well_ms++;
+    f.return_after_ms = 0;
+    CHECK_STR_EQ(returner(), "");
+    f.return_after_ms = HOUR_MS;
+    CHECK_EQ(step(), PAIR_UNARMED);
+    CHECK_STR_EQ(returner(), "shanghai"); /* until each shard has the order */
+    f.ordered = true;
+    CHECK_EQ(step(), PAIR_UNARMED);
+    CHECK(strstr(said, "shanghai has been well") == said && strstr(said, "return_after") != NULL);
+    CHECK_STR_EQ(returner(), "");
+}
+
+static void each_fault_and_a_pause_break_the_wait_for_a_return(void)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        struct pair_host *h = &f.hosts[i];
+        bool *flags[] = {&f.automatic, &f.paused, &f.caught_up, &h->ready, &h->stops};
+        for (size_t k = 0; k < sizeof(flags) / sizeof(flags[0]); k++) {
+            begin_returned();
+            CHECK(pair_plan_is_well(&f));
+            *flags[k] = !*flags[k];
+            CHECK(!pair_plan_is_well(&f));
+            CHECK_STR_EQ(returner(), "");
+        }
+        begin_returned();
+        h->silent_ms = PAIR_SILENT_MS;
+        CHECK(!pair_plan_is_well(&f));
+        begin_returned();
+        h->sick_ms = 1;
+        CHECK(!pair_plan_is_well(&f));
+    }
+}
+
+static void a_refusal_of_the_other_host_does_not_lose_the_return(void)
+{
+    begin_returned();
+    f.pair.stage = PAIR_ARMED;
+    f.interval_min_ms = 0;
+    silence(1, HOUR_MS);
+    CHECK_EQ(step(), PAIR_REFUSED);
+    CHECK_STR_EQ(f.pair.stores[0], "beijing");
+    silence(0, 0);
+    CHECK_EQ(step(), PAIR_ARMED);
+    CHECK_STR_EQ(returner(), "shanghai");
+}
+
 static void the_pairs_of_a_backup_do_not_count(void)
 {
     const struct uuid ours = {{1}}, other = {{2}};
@@ -133,10 +210,12 @@ static void the_pairs_of_a_backup_do_not_count(void)
     Mq__Settings settings = {.n_settings = 1, .settings = &list};
     struct pairs all;
     begin_armed();
+    f.pair.away[1] = true;
     pairs_encode(&f.pair, 3, &ours, key, value);
     pairs_read(&settings, &ours, &all);
     CHECK_EQ(all.slots[3].number, 9);
     CHECK_EQ(all.slots[3].stage, PAIR_ARMED);
+    CHECK(!all.slots[3].away[0] && all.slots[3].away[1]);
     pairs_read(&settings, &other, &all);
     CHECK_EQ(all.slots[3].number, 0);
 }
@@ -148,6 +227,9 @@ CHECK_MAIN
     RUN(a_link_that_flaps_for_an_hour_moves_users_once);
     RUN(a_pause_ends_a_refusal_and_no_takeover);
     RUN(a_pair_without_a_witness_is_disarmed_after_a_minute);
+    RUN(users_go_home_once_when_their_host_has_been_well_long_enough);
+    RUN(each_fault_and_a_pause_break_the_wait_for_a_return);
+    RUN(a_refusal_of_the_other_host_does_not_lose_the_return);
     RUN(the_pairs_of_a_backup_do_not_count);
     RUN(an_old_pair_does_not_hide_an_armed_one);
 }

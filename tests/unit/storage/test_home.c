@@ -539,6 +539,58 @@ static void a_switchover_needs_the_release_of_the_home(void)
     rig_close(&r);
 }
 
+static enum status bring_back(struct rig *r, const char *site, uint64_t number)
+{
+    Mq__UserFence fence = MQ__USER_FENCE__INIT;
+    RIG_COMMAND(c, HOME_MOVE, home_move, Mq__HomeMove, MQ__HOME_MOVE__INIT);
+    fence.cluster = 1;
+    fence.term = number;
+    c_home_move.store = (char *)(uintptr_t) "copy";
+    c_home_move.to = (char *)(uintptr_t) "home";
+    c_home_move.site = (char *)(uintptr_t)site;
+    c_home_move.planned = true;
+    c_home_move.returns = &fence;
+    return rig_run(r, &c);
+}
+
+static void a_return_is_a_switchover_of_the_users_whom_a_takeover_has_moved(void)
+{
+    struct rig r;
+    open_three_users(&r);
+    CHECK_OK(take_over(&r, 1, 7));
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_OK(bring_back(&r, "beijing", 6)); /* of a former leader */
+    CHECK_OK(bring_back(&r, "singapore", 9));
+    CHECK_STR_EQ(home(&r), "copy 2");
+    CHECK_OK(bring_back(&r, "beijing", 9));
+    CHECK_STR_EQ(home(&r), "copy 2 > home");
+    CHECK_STR_EQ(users_of(&r, "copy"), "ada cy "); /* bo had not left yet */
+    CHECK_EQ(confirm(&r, "home", 3), STATUS_CONFLICT);
+    CHECK_OK(switch_over(&r, "copy", 2)); /* an operator stops the move */
+    CHECK_OK(bring_back(&r, "beijing", 9));
+    CHECK_STR_EQ(home(&r), "copy 3");
+    rig_check_digest(&r);
+    rig_close(&r);
+}
+
+static void a_user_whom_an_operator_has_sent_away_does_not_return(void)
+{
+    for (int is_over = 0; is_over < 2; is_over++) {
+        struct rig r;
+        open_two(&r);
+        CHECK_OK(switch_over(&r, "copy", 1));
+        if (is_over) {
+            CHECK_OK(says(&r, "home", HOME_RELEASES, 2));
+            CHECK_OK(confirm(&r, "copy", 2));
+        }
+        CHECK_OK(take_over(&r, 1, 7));
+        CHECK_OK(confirm(&r, "copy", is_over ? 2 : 3));
+        CHECK_OK(bring_back(&r, "beijing", 9));
+        CHECK_STR_EQ(home(&r), is_over ? "copy 2" : "copy 3");
+        rig_close(&r);
+    }
+}
+
 static void a_release_that_is_taken_back_lets_no_late_confirmation_in(void)
 {
     struct rig r;
@@ -1073,6 +1125,8 @@ CHECK_MAIN
     RUN(a_third_store_cannot_report_a_user_who_is_copied);
     RUN(a_plan_is_taken_back_and_a_late_confirmation_is_refused);
     RUN(a_switchover_needs_the_release_of_the_home);
+    RUN(a_return_is_a_switchover_of_the_users_whom_a_takeover_has_moved);
+    RUN(a_user_whom_an_operator_has_sent_away_does_not_return);
     RUN(a_release_that_is_taken_back_lets_no_late_confirmation_in);
     RUN(a_switchover_waits_for_a_repair_and_a_failover_for_nothing);
     RUN(a_user_without_mail_gets_a_home_at_the_own_site_only);
