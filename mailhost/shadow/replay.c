@@ -74,12 +74,16 @@ static enum replay_step step_of(struct replay *r, const struct shadow *x, struct
     const struct shadow *next =
         x->state == SHADOW_REQUEUED ? spool_find(r->spool, x->side, x->successor) : NULL;
     bool restored = u != NULL && loss != NULL && loss->lost_ms != 0 && loss->generation == 0;
+    bool left = u != NULL && loss != NULL && !u->home.closed &&
+                u->home.generation >= loss->generation &&
+                strcmp(u->home.store, r->spool->config->store) != 0;
     struct replay_facts f = {.successor = next != NULL && next->size > 0,
                              .has_user = u != NULL,
                              .unsettled = r->homes->watch.whole_ms < r->ordered_ms ||
                                           (u != NULL && !r->takes_mail(r, u, restored)),
                              .lost_ms = loss != NULL ? loss->lost_ms : 0,
-                             .safe_ms = loss != NULL ? loss->safe_ms : 0};
+                             .safe_ms = loss != NULL ? loss->safe_ms : 0,
+                             .left_ms = left ? u->home.changed_ms : 0};
     return replay_plan(x, n, &f);
 }
 

@@ -20,6 +20,7 @@ struct replay_facts {
     bool unsettled;   /* the mailboxes of this user may still gain old mail */
     uint64_t lost_ms; /* as in struct spool_user */
     uint64_t safe_ms;
+    uint64_t left_ms; /* since then, after that loss, another store is the home; 0: none is */
 };
 
 enum replay_step { REPLAY_SKIP, REPLAY_WAIT, REPLAY_SEND, REPLAY_LOOK };

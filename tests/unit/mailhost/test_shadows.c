@@ -98,6 +98,16 @@ static void a_replay_skips_only_what_is_safe(void)
     }
 }
 
+static void mail_that_reaches_the_old_home_after_a_failback_is_not_replayed(void)
+{
+    struct shadow x = {.side = SIDE_OWN, .state = SHADOW_ENDED, .since_ms = FIRE_MS - 1000};
+    struct replay_facts f = {.has_user = true, .lost_ms = FIRE_MS, .left_ms = FIRE_MS + 30000};
+    struct note n = {.outcome = OUTCOME_STORED, .at_ms = f.left_ms - REPLAY_CLOCKS_MS};
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
+    n.at_ms--;
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_LOOK);
+}
+
 static void only_an_operator_takes_vanished_mail_that_may_have_been_deleted(void)
 {
     struct shadow x = {.side = SIDE_PARTNER, .size = 1, .since_ms = FIRE_MS};
@@ -152,6 +162,7 @@ CHECK_MAIN
     RUN(prefer_never_defers);
     RUN(a_shadow_stays_until_both_stores_are_safe);
     RUN(a_replay_skips_only_what_is_safe);
+    RUN(mail_that_reaches_the_old_home_after_a_failback_is_not_replayed);
     RUN(only_an_operator_takes_vanished_mail_that_may_have_been_deleted);
     RUN(an_unknown_or_unfinished_queue_file_is_refused_by_name);
     RUN(our_milter_becomes_the_last_one_of_each_service);
