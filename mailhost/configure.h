@@ -43,8 +43,10 @@ enum status configure_transport(const struct feed_config *c, const char *setting
  * and then changes Postfix. c was loaded from that file. CANCELED, CONFLICT and IO as above. */
 enum status configure_shadows(struct feed_config *c, const char *file, enum configure_mode mode,
                               struct error *e);
-/* `mailfeed wait`. false: the feed has not said in time that Postfix may start. */
-bool configure_wait(const struct feed_config *c);
+/* `mailfeed wait`. false: the feed has not said in time that Postfix may start.
+ * queue: NULL, or the absolute path of the queue directory. With it, c and postconf are not asked,
+ * because the host of a container has neither. */
+bool configure_wait(const struct feed_config *c, const char *queue);
 
 /* `mailfeed erase` uses these steps, too. */
 /* Sets config->names. IO. */

@@ -37,19 +37,25 @@ static bool run(const struct feed_config *c, const char *program, const char *co
 }
 
 /* Returns a connection to our milter, or -1. */
-static int dial_milter(const struct feed_config *c)
+static int dial_milter_in(const char *queue)
 {
     struct sockaddr_un a = {AF_UNIX, DOOR_MILTER};
+    int fd = chdir(queue) == 0 ? socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1;
+    if (fd >= 0 && connect(fd, (struct sockaddr *)&a, sizeof(a)) != 0) {
+        close(fd);
+        fd = -1;
+    }
+    return fd;
+}
+
+static int dial_milter(const struct feed_config *c)
+{
     struct buffer b = {0};
     int fd = -1;
     if (postconf_run(c->postconf, postconf_first(c), WORDS("-hx", "queue_directory"), NULL, &b)) {
         char *directory = (char *)b.data;
         directory[strcspn(directory, "\n")] = '\0';
-        fd = chdir(directory) == 0 ? socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1;
-    }
-    if (fd >= 0 && connect(fd, (struct sockaddr *)&a, sizeof(a)) != 0) {
-        close(fd);
-        fd = -1;
+        fd = dial_milter_in(directory);
     }
     buffer_deinit(&b);
     return fd;
@@ -238,7 +244,7 @@ enum status configure_shadows(struct feed_config *c, const char *file, enum conf
                          "the feed has not started, and Postfix is as it was. What "
                          "to do: start the feed, and run mailfeed configure");
     }
-    if (s == OK && !configure_wait(c)) {
+    if (s == OK && !configure_wait(c, NULL)) {
         return error_set(e, STATUS_IO,
                          "the feed does not answer, and Postfix is as it was. What "
                          "to do: read clusterctl status, and repeat the command");
@@ -246,13 +252,13 @@ enum status configure_shadows(struct feed_config *c, const char *file, enum conf
     return s == OK ? configure_postfix(c, CONFIGURE_YES, e) : s;
 }
 
-bool configure_wait(const struct feed_config *c)
+bool configure_wait(const struct feed_config *c, const char *queue)
 {
     uint64_t until_ms = clock_monotonic_ms(&clock_system) + SHADOWS_CLEAR_MS, now_ms;
-    bool cleared = c->shadow == SHADOWS_OFF;
+    bool cleared = queue == NULL && c->shadow == SHADOWS_OFF;
     while (!cleared && (now_ms = clock_monotonic_ms(&clock_system)) < until_ms) {
         char answer[MILTER_SHORT_SIZE];
-        int fd = dial_milter(c);
+        int fd = queue != NULL ? dial_milter_in(queue) : dial_milter(c);
         cleared = fd >= 0 && send(fd, MILTER_START, MILTER_SHORT_SIZE, MSG_NOSIGNAL) > 0 &&
                   poll(&(struct pollfd){fd, POLLIN, 0}, 1, (int)(until_ms - now_ms)) > 0 &&
                   read(fd, answer, sizeof(answer)) > 0;

@@ -26,7 +26,7 @@ static const struct program program = {
     .synopsis =
         {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
          "mailfeed configure [--yes] [--shadows | --print | --undo | --undo-postfix] [CONFIG]",
-         "mailfeed erase USER [--yes] [CONFIG]", "mailfeed wait [CONFIG]",
+         "mailfeed erase USER [--yes] [CONFIG]", "mailfeed wait [CONFIG | --queue DIRECTORY]",
          "mailfeed --helper CONFIG | --print-config"},
     .text =
         "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
@@ -41,7 +41,8 @@ static const struct program program = {
         "user's home. Your own files for Dovecot stay as they are. With [postfix] shadow it also "
         "changes the settings of Postfix by postconf, after it has shown them.\n\nmailfeed wait "
         "ends when the messages that the other site has taken over are out of the queue, or after "
-        "60 s. systemd runs it before Postfix.\n\nmailfeed erase removes the copy and the "
+        "60 s. systemd runs it before Postfix. On the host of a container, --queue names the "
+        "absolute path of the queue.\n\nmailfeed erase removes the copy and the "
         "kept mail of one user from this host at once. It shows what it removes, and asks. It "
         "refuses a user who is at home here, unless Dovecot no longer knows the user.\n\nmailfeed "
         "is two processes. The feed "
@@ -245,12 +246,13 @@ static int wait_for_feed(int argc, char **argv)
     static struct feed_config config;
     struct error e = {0};
     const char *file = argc > 2 ? argv[2] : CONFIG_FILE;
-    if (argc > 3 || file[0] == '-') {
+    const char *queue = argc == 4 && strcmp(file, "--queue") == 0 ? argv[3] : NULL;
+    if (queue != NULL ? queue[0] != '/' : argc > 3 || file[0] == '-') {
         return usage(strcmp(file, "--help") == 0 ? stdout : stderr);
     }
-    if (access(file, F_OK) == 0 && feed_config_load(file, &config, &e) != OK) {
+    if (queue == NULL && access(file, F_OK) == 0 && feed_config_load(file, &config, &e) != OK) {
         fprintf(stderr, "mailfeed: %s\n", e.text);
-    } else if (!configure_wait(&config)) {
+    } else if (!configure_wait(&config, queue)) {
         puts(
             "It is not known whether the other site has taken over this queue. If it has, some "
             "mail arrives twice.");
