@@ -129,6 +129,9 @@ const struct setting feed_config_table[] = {
         "a change; default: this host does not route"),
     SETTING_STRING("routing", "ca", FEED, route_ca, "/etc/ssl/certs/ca-certificates.crt",
                    "the CAs with which Dovecot checks the certificates of these hosts (PEM)"),
+    SETTING_BOOLEAN("routing", "nat", FEED, route_nat, "no",
+                    "Dovecot runs in a container that does not have the address of this host. NAT "
+                    "must give its connections that address"),
     SETTING_STRING("routing", "directory", FEED, map_directory, "/var/lib/mailquorum-map",
                    "where root keeps the map from which Dovecot learns the home of each user"),
     SETTING_STRING("routing", "guard", FEED, guard_socket, GUARD_RUN_DIRECTORY "/" GUARD_SOCKET,

@@ -78,6 +78,7 @@ struct feed_config {
     struct route_host routes[ROUTE_HOSTS_MAX]; /* its parts; none, or at least two */
     unsigned routes_n;
     char route_ca[FEED_PATH_MAX], map_directory[FEED_PATH_MAX];
+    bool route_nat; /* Dovecot cannot bind the address of its host */
     char guard_socket[100];
     char serving[128]; /* address:port, "off", or empty */
     char probe_user[SETTING_ITEM_MAX], probe_password_file[FEED_PATH_MAX]; /* empty: none */

@@ -153,12 +153,12 @@ const struct route_host *map_forged_host(const struct feed_config *c, const char
 
 /* name: that the certificate of the host must have. With multiplexing over TLS, the proxy of
  * Dovecot 2.4.1 keeps back an answer in one of about twenty IMAP sessions, which then hang. */
-static const char *proxy(const struct route_host *own, const struct route_host *to,
-                         const char *name, char out[FIELDS_MAX])
+static const char *proxy(const struct feed_config *c, const struct route_host *own,
+                         const struct route_host *to, const char *name, char out[FIELDS_MAX])
 {
-    text_format(out, FIELDS_MAX,
-                "host=%s hostip=%s source_ip=%s proxy_timeout:remove proxy_no_multiplex=y", name,
-                to->address, own->address);
+    text_format(out, FIELDS_MAX, "host=%s hostip=%s%s%s proxy_timeout:remove proxy_no_multiplex=y",
+                name, to->address,
+                c->route_nat ? "" : " source_ip=", c->route_nat ? "" : own->address);
     return to == own ? SERVE : out;
 }
 
@@ -192,10 +192,11 @@ enum status map_write_routes(const struct feed_config *c, const char *own, enum 
     add_route(t.out, MAP_UNKNOWN, routes ? "" : SERVE, routes);
     add_route(t.out, MAP_MOVING, routes ? DENY : SERVE, false);
     add_trial_route(t.out, MAP_TRIAL_DENIED, "host=" MAP_TRIAL "is-no-fault.invalid");
-    add_trial_route(t.out, MAP_TRIAL_FORGED,
-                    proxy(here, map_forged_host(c, own), MAP_TRIAL "is-no-fault.invalid", fields));
+    add_trial_route(
+        t.out, MAP_TRIAL_FORGED,
+        proxy(c, here, map_forged_host(c, own), MAP_TRIAL "is-no-fault.invalid", fields));
     for (const struct route_host *to = c->routes; to < c->routes + c->routes_n; to++) {
-        const char *way = proxy(here, to, to->name, fields);
+        const char *way = proxy(c, here, to, to->name, fields);
         add_route(t.out, to->store, routes ? way : SERVE, false);
         add_trial_route(t.out, to->store, way);
         if (to != here) { /* mail that goes round in a circle would bounce */
