@@ -84,7 +84,7 @@ class Machine:
         self.network, self.name, self.node, self.host = network, name, node, host
         self.container = f"{network}-{node}"
 
-    def boot(self, image, on_this_network=False):
+    def boot(self, image, *options, on_this_network=False):
         network = ["host"] if on_this_network else [
             self.network, "--network-alias", self.node, "--network-alias", self.host or self.node]
         run("docker", "run", "-d", "--name", self.container, "--hostname", self.host or self.node,
@@ -92,7 +92,7 @@ class Machine:
             "--tmpfs", "/run:exec", "--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec",
             "--cap-add", "SYS_ADMIN", "--cap-add", "SYS_PTRACE",
             "--security-opt", "seccomp=unconfined", "--security-opt", "apparmor=unconfined",
-            image, "sh", "-c", BOOT)
+            *options, image, "sh", "-c", BOOT)
         self._wait_for_systemd()
 
     def burn(self):
