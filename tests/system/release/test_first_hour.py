@@ -75,7 +75,7 @@ def test_ten_commands_lead_to_automatic_failover(cluster, ledger, release):
     mx1.types(leave.text)
     eventually(lambda: all("mode observe" in cluster.screen(f"feed show {host.name}")
                            for host in (mx1, mx2)))
-    console_and_doctor_run_in_their_sandboxes(cluster, mx1)
+    console_and_doctor_run_in_their_sandboxes(mx1)
     the_units_tell_a_hang_from_a_mistake(cluster, wit1)
     a_dead_witness_pages_and_is_replaced(cluster, admin, wit1, mx1, mx2)
     a_purge_asks_before_it_deletes_data(mx2)
@@ -128,7 +128,7 @@ def nothing_runs_yet(cluster):
     assert [name.split(":")[0] for name in backports] == ["libraft0"] * (cluster.release == 12)
 
 
-def console_and_doctor_run_in_their_sandboxes(cluster, host):
+def console_and_doctor_run_in_their_sandboxes(host):
     def page(path):
         return host.sh("bash", input=rf"""exec 3<>/dev/tcp/127.0.0.1/7480
             printf 'GET {path} HTTP/1.0\r\n\r\n' >&3; cat <&3""").stdout
@@ -137,7 +137,7 @@ def console_and_doctor_run_in_their_sandboxes(cluster, host):
     eventually(lambda: "checks passed" in page("/v1/doctor"))
     assert host.unit("mailquorum-doctor.timer")["ActiveState"] == "active"
     host.sh("! systemctl start mailquorum-doctor")  # nobody has accepted its findings
-    eventually(lambda: "MQ-EVENT-DOCTOR" in cluster.screen("events"))
+    eventually(lambda: "MQ-EVENT-DOCTOR" in host.sh("clusterctl events").stdout)
     eventually(lambda: re.match("reporting to.*users", host.unit("mailfeed")["StatusText"]))
 
 
