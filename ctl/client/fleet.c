@@ -32,6 +32,7 @@ static enum status add_all(struct ctl *c, struct fleet *f, struct error *e)
         return s;
     }
     if (c->config.nodes.n == 0 || o->local) {
+        f->socket_only = !o->local;
         return add(c, f, "", e); /* the socket */
     }
     for (unsigned i = 0; s == OK && i < c->config.nodes.n; i++) {
@@ -135,6 +136,11 @@ enum exit_code fleet_judge(const struct fleet *f, struct screen *s)
                        "clusterctl status");
         s->severity = s->severity > SEVERITY_YELLOW ? s->severity : SEVERITY_YELLOW;
         silent++;
+    }
+    if (f->socket_only) {
+        screen_note(s,
+                    "This is only what the node of this machine knows. An operator's "
+                    "certificate reaches all nodes.");
     }
     if (silent + witnesses == f->n) {
         return EXIT_UNREACHABLE;

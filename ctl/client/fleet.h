@@ -19,6 +19,7 @@ struct fleet_node {
 };
 
 struct fleet {
+    bool socket_only; /* the configuration of a node leads to no other node */
     unsigned n;
     struct fleet_node nodes[FLEET_MAX];
 };

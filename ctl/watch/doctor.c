@@ -155,6 +155,9 @@ static enum status gather_settings(struct ctl *c, struct outcome *o, struct scre
         }
         mq__admin_result__free_unpacked(result, NULL);
     }
+    if (f->socket_only) {
+        outcome_note(o, CHECK_UNKNOWN, "", "only the node of this machine was asked");
+    }
     json_decref(first);
     fleet_close(f);
     return OK;

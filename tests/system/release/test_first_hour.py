@@ -138,6 +138,8 @@ def console_and_doctor_run_in_their_sandboxes(host):
     assert host.unit("mailquorum-doctor.timer")["ActiveState"] == "active"
     host.sh("! systemctl start mailquorum-doctor")  # nobody has accepted its findings
     eventually(lambda: "MQ-EVENT-DOCTOR" in host.sh("clusterctl events").stdout)
+    for line in ("events", "doctor settings -v"):  # the socket leads to no other node
+        assert "node of this machine" in host.sh(f"clusterctl {line}", code=None).stdout
     eventually(lambda: re.match("reporting to.*users", host.unit("mailfeed")["StatusText"]))
 
 
