@@ -141,7 +141,8 @@ static json_t *show_pair(const Mq__PairView *p, struct screen *s)
     }
     for (size_t i = 0; i < p->n_returning; i++) {
         screen_line(s,
-                    "  The users of %s go home by themselves when both hosts have been well, up to "
+                    "  The users of %s go home by themselves when the pair is armed, and both "
+                    "hosts have been well, up to "
                     "date and not paused for %s (failover.return_after). So far: %s",
                     text_word(p->returning[i], "STORE"), span_format(p->return_after_ms, spans[0]),
                     span_format(p->well_ms, spans[1]));

@@ -100,20 +100,21 @@ static bool is_well(const struct pair_host *h)
     return is_heard(h) && h->ready && h->sick_ms == 0 && !h->stops && !h->unpaired;
 }
 
-/* A switchover needs both hosts. The pair need not be armed, because no host gets fenced. */
+/* A switchover needs both hosts. The wait also runs while the pair rests. */
 bool pair_plan_is_well(const struct pair_facts *f)
 {
     return f->automatic && !f->paused && f->pair.stage < PAIR_REFUSED && f->caught_up &&
            is_well(&f->hosts[0]) && is_well(&f->hosts[1]);
 }
 
-/* A change of the stage goes first, so that each record has one reason. */
+/* Only an armed pair sends users home, because their host may fail again. A change of the stage
+ * goes first, so that each record has one reason. */
 static void plan_return(const struct pair_facts *f, struct pair_plan *p)
 {
     p->returner = !f->pair.away[0];
-    p->returns = f->pair.away[p->returner] && p->next.stage == f->pair.stage && f->led &&
-                 pair_plan_is_well(f) && f->return_after_ms != 0 &&
-                 f->well_ms >= f->return_after_ms;
+    p->returns = f->pair.away[p->returner] && f->pair.stage == PAIR_ARMED &&
+                 p->next.stage == PAIR_ARMED && f->led && pair_plan_is_well(f) &&
+                 f->return_after_ms != 0 && f->well_ms >= f->return_after_ms;
     if (p->returns && f->ordered) {
         p->next.away[p->returner] = false;
     }

@@ -23,9 +23,10 @@ static void advise_return(const Mq__StatusView *v, const Mq__PairView *p, const 
     char span[SPAN_TEXT_SIZE];
     const Mq__FeedView *feed = record_feed(v, p->stores[0]);
     if (is_returning(p)) {
-        sentence_add(s, "Its users go home by themselves when it has been well for %s%s. Sooner",
-                     span_format(p->return_after_ms, span),
-                     v->paused ? " after clusterctl resume" : "");
+        sentence_add(
+            s,
+            "Its users go home by themselves when it is armed, and has been well for %s%s. Sooner",
+            span_format(p->return_after_ms, span), v->paused ? " after clusterctl resume" : "");
     } else {
         sentence_add(s, "%s", otherwise);
     }

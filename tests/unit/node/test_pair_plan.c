@@ -154,16 +154,19 @@ static const char *returner(void)
 static void users_go_home_once_when_their_host_has_been_well_long_enough(void)
 {
     begin_returned();
+    CHECK_STR_EQ(returner(), ""); /* the pair rests, so a second fire would move nobody */
+    f.pair.stage = PAIR_ARMED;
+    f.interval_min_ms = 0;
     f.well_ms--;
     CHECK_STR_EQ(returner(), "");
     f.well_ms++;
     f.return_after_ms = 0;
     CHECK_STR_EQ(returner(), "");
     f.return_after_ms = HOUR_MS;
-    CHECK_EQ(step(), PAIR_UNARMED);
+    CHECK_EQ(step(), PAIR_ARMED);
     CHECK_STR_EQ(returner(), "shanghai"); /* until each shard has the order */
     f.ordered = true;
-    CHECK_EQ(step(), PAIR_UNARMED);
+    CHECK_EQ(step(), PAIR_ARMED);
     CHECK(strstr(said, "shanghai has been well") == said && strstr(said, "return_after") != NULL);
     CHECK_STR_EQ(returner(), "");
 }
