@@ -18,11 +18,12 @@ bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t pro
 /* A delivery after the loss proves nothing, because a dying store may go on answering 250. So the
  * time of the delivery has an upper bound only if the address has no known user, whose mailbox
  * could be searched. A look cannot judge what a later home has got, because this store is then a
- * copy, and is behind. */
+ * copy, and is behind. Mail that was taken over is older, however late its delivery is noted. */
 static bool may_be_lost(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
 {
     return f->lost_ms != 0 && at_ms + REPLAY_CLOCKS_MS >= f->safe_ms &&
-           (f->left_ms == 0 || at_ms + REPLAY_CLOCKS_MS < f->left_ms) &&
+           (f->left_ms == 0 || (x->flags & SHADOW_TAKEN) != 0 ||
+            at_ms + REPLAY_CLOCKS_MS < f->left_ms) &&
            x->since_ms <= f->lost_ms + (x->side == SIDE_OWN ? 0 : REPLAY_LATE_MS) &&
            (f->has_user || at_ms <= f->lost_ms + REPLAY_LATE_MS);
 }

@@ -106,6 +106,9 @@ static void mail_that_reaches_the_old_home_after_a_failback_is_not_replayed(void
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
     n.at_ms--;
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_LOOK);
+    n.at_ms++; /* the old home has read its log late */
+    x.flags = SHADOW_TAKEN;
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_LOOK);
 }
 
 static void only_an_operator_takes_vanished_mail_that_may_have_been_deleted(void)
