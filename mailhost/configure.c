@@ -362,6 +362,9 @@ static enum status finish_routing(struct configure *c, enum configure_mode mode,
                                            : "restart_request_count = unlimited");
     }
     const struct trial_outcome *fault = &c->trial.outcome;
+    if (configure_transport_again(c->config, e) != OK) {
+        return e->status;
+    }
     if (!trial_postfix(&c->trial) && fault->cause == CAUSE_POSTFIX &&
         configure_transport(c->config, fault->names[0], fault->names[1], mode, e) != OK) {
         return e->status;

@@ -39,6 +39,8 @@ enum status configure_postfix(const struct feed_config *c, enum configure_mode m
  * Otherwise it does nothing. CANCELED and IO as above. */
 enum status configure_transport(const struct feed_config *c, const char *setting,
                                 const char *transport, enum configure_mode mode, struct error *e);
+/* Keeps a transport that was changed so at the address of this host. IO as above. */
+enum status configure_transport_again(const struct feed_config *c, struct error *e);
 /* `mailfeed configure --shadows`: adds `shadow = require` to `file`, restarts the feed by systemd,
  * and then changes Postfix. c was loaded from that file. CANCELED, CONFLICT and IO as above. */
 enum status configure_shadows(struct feed_config *c, const char *file, enum configure_mode mode,

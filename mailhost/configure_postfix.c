@@ -154,6 +154,28 @@ enum status configure_transport(const struct feed_config *c, const char *setting
     return s == OK ? reload(c, e) : s;
 }
 
+/* After a purge the setting is there, and empty. */
+enum status configure_transport_again(const struct feed_config *c, struct error *e)
+{
+    char line[DELIVERY_TEXT_MAX];
+    struct buffer b = {0};
+    text_format(line, sizeof(line), OWN_TRANSPORT " = lmtp:inet:%s:%u\n",
+                feed_config_route(c, c->store)->address, MAP_LMTP_PORT);
+    bool stale = c->postfix &&
+                 postconf_run(c->postconf, postconf_first(c), WORDS("-n", OWN_TRANSPORT),
+                              &postconf_quietly, &b) &&
+                 b.data[0] != '\0' && strcmp((const char *)b.data, line) != 0;
+    buffer_deinit(&b);
+    if (!stale) {
+        return OK;
+    }
+    line[strlen(line) - 1] = '\0';
+    printf("# postconf -e '%s'\n", line);
+    return run(c, c->postconf, WORDS("-e", line), false)
+               ? reload(c, e)
+               : error_set(e, STATUS_IO, "postconf has failed, as the lines above say");
+}
+
 static enum status restore_transports(const struct feed_config *c, struct error *e)
 {
     char now[DELIVERY_TEXT_MAX], line[2 * DELIVERY_TEXT_MAX];

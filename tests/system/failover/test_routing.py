@@ -192,7 +192,10 @@ def test_the_mode_starts_only_after_each_trial(sites, beijing, shanghai, cluster
     assert "store shanghai" in finding("MQ-ROUTE-PROXY")["text"]
     is_refused("has not passed the trial")
 
-    shanghai.postfix.tool("postconf", line)
+    # The transport is ours, from a time in which the host had another address.
+    shanghai.postfix.tool("postconf", "virtual_transport = $mailquorum_lmtp",
+                          "mailquorum_lmtp = lmtp:inet:127.0.0.99:24")
+    assert "mailquorum_lmtp = lmtp:inet:127.0.0.3:24" in shanghai.feed.configure("--yes")
     shanghai.dovecot.stop()
     routing.issue(shanghai.dovecot.dir / "tls", "mx.shanghai.test", cluster.lab.dir / "mail-ca")
     shanghai.dovecot.start()
