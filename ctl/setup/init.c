@@ -28,6 +28,7 @@
 
 #include "base/address.h"
 #include "base/clock.h"
+#include "base/must.h"
 #include "base/text.h"
 #include "ctl/client/cert.h"
 #include "ctl/client/ctl.h"
@@ -582,6 +583,7 @@ enum status run_init(struct ctl *c)
     if (topology_get(c, &r, &t) != OK) {
         return c->error.status;
     }
+    must(t != NULL);
     const char *out = o->out != NULL ? o->out : t->cluster_name;
     r.t = t;
     struct screen *screen = ctl_screen(c, "init");
