@@ -422,13 +422,14 @@ static bool is_on(const struct copier *c)
 }
 
 /* Each lane costs both hosts two processes. So the first free lane takes a run, and more lanes
- * connect only while runs wait. */
+ * connect only while runs wait. After a failed dial one lane tries again without a run, because
+ * only a connection ends that problem. */
 void copier_turn(struct copier *c)
 {
     if (!is_on(c)) {
         return;
     }
-    unsigned dials = 0, dials_max = c->schedule.apart ? COPIER_DIALS_MAX : 1;
+    unsigned dials = 0;
     begin_checks(c);
     for (struct copier_lane *l = c->lanes; l < c->lanes + c->lanes_n; l++) {
         dials += l->sender.state == SENDER_CONNECTS;
@@ -436,8 +437,10 @@ void copier_turn(struct copier *c)
             begin_run(l);
         }
     }
-    bool waits = now_ms(c) >= c->dial_after_ms && schedule_has_run(&c->schedule, runs_max(c));
-    for (struct copier_lane *l = c->lanes; waits && l < c->lanes + c->lanes_n; l++) {
+    bool waits = schedule_has_run(&c->schedule, runs_max(c));
+    bool is_due = now_ms(c) >= c->dial_after_ms && (waits || c->unreachable[0] != '\0');
+    unsigned dials_max = waits && c->schedule.apart ? COPIER_DIALS_MAX : 1;
+    for (struct copier_lane *l = c->lanes; is_due && l < c->lanes + c->lanes_n; l++) {
         if (l->sender.state == SENDER_CLOSED && dials++ < dials_max) {
             dial(l);
         }
