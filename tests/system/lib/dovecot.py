@@ -122,7 +122,13 @@ class Dovecot(Process):
 
     def table(self, line, code=0):
         """Returns the rows that a doveadm command prints, as tuples."""
-        rows = self.adm(f"-f tab {line}", code=code).splitlines()[1:]
+        try:
+            output = self.adm(f"-f tab {line}", code=code)
+        except AssertionError as error:  # a feed has made the user's first index at the same time
+            if "Resource deadlock avoided" not in str(error):
+                raise
+            output = self.adm(f"-f tab {line}", code=code)
+        rows = output.splitlines()[1:]
         return [tuple(row.split("\t")) for row in rows]
 
     def fetch(self, user, fields, query="all"):
