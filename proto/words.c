@@ -286,7 +286,7 @@ static const struct problem_row {
      "check the connection from that mail host to the nodes: clusterctl feed list"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_DIVERGED,
      "store %n has mail of this user that the home never had. New mail is still copied",
-     "clusterctl repair USER --plan brings it home. If more comes, find out who delivers "
+     "clusterctl repair %n --plan brings it home. If more comes, find out who delivers "
      "there: mail and logins of this user belong to the home"},
     {PROBLEM_COPY, CAUSE_COPY + MAIL_END_NOT_KEPT,
      "store %n does not follow the deletions of this user, because it cannot keep deleted mail: %n",
