@@ -103,7 +103,7 @@ static pid_t stat_of(int64_t pid, bool parent)
     int n = fscanf(f, "%*d (%*[^)]) %c %d %d", &state, &numbers[0], &numbers[1]);
     CHECK(n == 3 || (n == EOF && errno == ESRCH)); /* it may end while the file is open */
     fclose(f);
-    return state == 'Z' ? 0 : numbers[parent ? 0 : 1];
+    return state == 'Z' || state == 'X' ? 0 : numbers[parent ? 0 : 1];
 }
 
 static void wait_until_gone(int64_t pid)
