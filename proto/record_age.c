@@ -78,6 +78,30 @@ const Mq__FeedView *record_feed(const Mq__StatusView *v, const char *store)
     return found;
 }
 
+/* A third store copies to the first one, too. But only a partner keeps shadows. */
+const char *record_partner(const Mq__StatusView *v, const char *store)
+{
+    const Mq__FeedView *own = record_feed(v, store);
+    const char *found = "";
+    unsigned n = 0;
+    if (own != NULL || store[0] == '\0') {
+        return own != NULL ? own->status->copy_to : "";
+    }
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        const Mq__FeedStatus *f = v->feeds[i]->status;
+        if (f == NULL || strcmp(f->copy_to, store) != 0 ||
+            record_feed(v, f->store) != v->feeds[i]) {
+            continue;
+        }
+        if (f->shadows != NULL) {
+            return f->store;
+        }
+        found = f->store;
+        n++;
+    }
+    return n == 1 ? found : "";
+}
+
 const Mq__FeedProblem *record_feed_problem(const Mq__FeedStatus *s, uint32_t kind)
 {
     for (size_t i = 0; i < s->n_problems; i++) {

@@ -42,6 +42,10 @@ const char *record_count_format(uint64_t n, bool old, char text[COUNT_TEXT_SIZE]
 /* The feed of a store, or NULL. If there are several, it prefers one that has seen a Dovecot, then
  * the one that reported last. */
 const Mq__FeedView *record_feed(const Mq__StatusView *v, const char *store);
+/* The store that has the copy of this store's mail; "": there is none, or it is not known. A node
+ * keeps the feeds in memory, so it knows no feed that was lost before its own start. Then the
+ * answer is the store that copies to this one, if only one can be meant. */
+const char *record_partner(const Mq__StatusView *v, const char *store);
 /* enum mail_service, as the node has judged it. */
 static inline uint32_t record_service(const Mq__StatusView *v, const char *store)
 {

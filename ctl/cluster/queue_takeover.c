@@ -12,13 +12,14 @@
 #define HEARD_MS 5000u /* a feed with shadows reports each second */
 
 struct order {
-    const Mq__FeedView *host, *partner; /* borrowed from the view */
+    const char *store;
+    const Mq__FeedView *host, *partner; /* borrowed from the view. host NULL: it was not heard */
     unsigned takes;
 };
 
 static bool may_send_itself(const Mq__FeedView *host)
 {
-    return host->age_ms < HEARD_MS && !host->status->stopping &&
+    return host != NULL && host->age_ms < HEARD_MS && !host->status->stopping &&
            record_feed_problem(host->status, PROBLEM_QUEUE_DOWN) == NULL;
 }
 
@@ -45,10 +46,11 @@ void queue_takeover_with_users(struct ctl *c, const Mq__StatusView *v, const cha
                                struct screen *s)
 {
     const Mq__FeedView *host = record_feed(v, store);
-    if (!has_shadows(host)) {
+    const char *partner = record_partner(v, store);
+    if (!has_shadows(host != NULL ? host : record_feed(v, partner))) {
         return;
     }
-    const char *name = text_word(host->status->host, "HOST");
+    const char *name = text_word(host != NULL ? host->status->host : store, "HOST");
     if (may_send_itself(host)) {
         screen_note(s,
                     "%s still sends its queued mail itself. If it stops: clusterctl queue "
@@ -61,7 +63,7 @@ void queue_takeover_with_users(struct ctl *c, const Mq__StatusView *v, const cha
                     name, c->error.text, name);
         c->error = (struct error){0};
     } else {
-        screen_note(s, "%s takes over the queue of %s", host->status->copy_to, name);
+        screen_note(s, "%s takes over the queue of %s", partner, name);
     }
 }
 
@@ -75,11 +77,12 @@ static enum status find_hosts(struct ctl *c, const char *name, struct order *o)
         o->host = strcmp(v->feeds[i]->status->host, name) == 0 ? v->feeds[i] : o->host;
     }
     o->host = o->host != NULL ? o->host : record_feed(v, name); /* people also name its store */
-    if (o->host == NULL) {
-        return ctl_refuse(c, STATUS_NOT_FOUND, "no feed on %s has spoken in the last day%s", name,
-                          suggestion_text(&near, ""));
+    o->store = o->host != NULL ? o->host->status->store : name;
+    o->partner = record_feed(v, record_partner(v, o->store));
+    if (o->host == NULL && o->partner == NULL) {
+        return ctl_refuse(c, STATUS_NOT_FOUND, "this node has heard no feed on %s%s", name,
+                          suggestion_text(&near, ". If that host is lost, name its store"));
     }
-    o->partner = record_feed(v, o->host->status->copy_to);
     return has_shadows(o->partner)
                ? OK
                : ctl_refuse(c, STATUS_CONFLICT,
@@ -89,23 +92,23 @@ static enum status find_hosts(struct ctl *c, const char *name, struct order *o)
 
 static uint64_t vanished_at(const Mq__FeedView *feed)
 {
-    const Mq__FeedProblem *t = record_feed_problem(feed->status, PROBLEM_VANISHED);
+    const Mq__FeedProblem *t =
+        feed != NULL ? record_feed_problem(feed->status, PROBLEM_VANISHED) : NULL;
     return t != NULL && t->n_numbers > 0 ? t->numbers[0] : 0;
 }
 
 static enum status show_facts(struct plan *p, const struct order *o)
 {
-    const Mq__FeedStatus *f = o->host->status;
     struct cluster_settings now = {0};
     char time[TIME_TEXT_SIZE];
     if (config_values(p->c, &now) != OK) {
         return p->c->error.status;
     }
-    uint64_t last_ms = queue_order_decode(cluster_setting_item(&now.takeovers, f->store)).number;
+    uint64_t last_ms = queue_order_decode(cluster_setting_item(&now.takeovers, o->store)).number;
     plan_add_number(p, last_ms);
-    if (f->queue != NULL) {
+    if (o->host != NULL && o->host->status->queue != NULL) {
         screen_line(p->s, "its queue had %s at its last report",
-                    COUNT(f->queue->messages, "message", "messages"));
+                    COUNT(o->host->status->queue->messages, "message", "messages"));
     }
     screen_line(
         p->s, "%s known to have vanished",
@@ -154,7 +157,7 @@ static enum status apply(struct plan *p, void *arg)
     const char *partner = o->partner->status->host;
     screen_summary(p->s, "STARTED  %s replays the shadows of %s", partner, p->name);
     screen_note(p->s, "to see what is left: clusterctl feed show %s", text_word(partner, "HOST"));
-    return write_order(p->c, o->host->status->store, o->takes, p->c->view->as_of_ms);
+    return write_order(p->c, o->store, o->takes, p->c->view->as_of_ms);
 }
 
 enum status run_queue_takeover(struct ctl *c)

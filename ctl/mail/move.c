@@ -92,8 +92,8 @@ static const struct named *named_users(const struct move *m, size_t *out_n)
 /* Sets m->leg. to: NULL for the partner. */
 static enum status add_leg(struct move *m, const char *from, const char *to)
 {
-    const Mq__FeedStatus *feed = feed_of(m, from);
-    to = to != NULL ? to : feed != NULL ? feed->copy_to : "";
+    const Mq__StatusView *v = m->ages.feeds->status;
+    to = to != NULL ? to : v != NULL ? record_partner(v, from) : "";
     if (to[0] == '\0') {
         return ctl_refuse(m->c, STATUS_INVALID, "it is not known which store has the copy. %s",
                           m->drills ? "See clusterctl doctor partners" : "Name it: --to STORE");

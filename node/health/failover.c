@@ -17,11 +17,12 @@ static bool is_returning(const Mq__PairView *p)
 }
 
 /* Ends the advice. otherwise: the words before a failback that only an operator would start. */
-static void advise_return(const Mq__StatusView *v, const Mq__PairView *p, const char *otherwise,
-                          struct sentence *s)
+static void advise_return(const Mq__StatusView *v, const Mq__PairView *p,
+                          const struct mail_sums *sums, const char *otherwise, struct sentence *s)
 {
     char span[SPAN_TEXT_SIZE];
     const Mq__FeedView *feed = record_feed(v, p->stores[0]);
+    const char *site = feed != NULL ? feed->status->site : mail_sums_store(sums, p->stores[0]).site;
     if (is_returning(p)) {
         sentence_add(
             s,
@@ -30,8 +31,7 @@ static void advise_return(const Mq__StatusView *v, const Mq__PairView *p, const 
     } else {
         sentence_add(s, "%s", otherwise);
     }
-    sentence_add(s, ": clusterctl failback %s",
-                 text_word(feed != NULL ? feed->status->site : "", "SITE"));
+    sentence_add(s, ": clusterctl failback %s", text_word(site != NULL ? site : "", "SITE"));
 }
 
 static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struct mail_sums *sums,
@@ -54,7 +54,7 @@ static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struc
         finding_next(at, &s);
         sentence_add(&s, "bring %s back. ",
                      text_word(feed != NULL ? feed->status->host : "", "the lost host"));
-        advise_return(v, p, "It catches up by itself. Then", &s);
+        advise_return(v, p, sums, "It catches up by itself. Then", &s);
         return;
     }
     if (empty) {
@@ -71,7 +71,8 @@ static void takeover(const Mq__StatusView *v, const Mq__PairView *p, const struc
                 "wait half a minute. If users are left then, clusterctl feed list says why");
 }
 
-static void away(const Mq__StatusView *v, const Mq__PairView *p, struct findings *f)
+static void away(const Mq__StatusView *v, const Mq__PairView *p, const struct mail_sums *sums,
+                 struct findings *f)
 {
     struct sentence s;
     struct finding *at = findings_add(f, FINDING_FAILED_OVER, SEVERITY_BLUE, p->stores[0]);
@@ -79,7 +80,7 @@ static void away(const Mq__StatusView *v, const Mq__PairView *p, struct findings
                 "store %s serves no user, after a failover or a switchover", p->stores[0]);
     finding_next(at, &s);
     sentence_add(&s, "%s", is_returning(p) ? "wait. " : "");
-    advise_return(v, p, "when its host is well, and nobody works on it", &s);
+    advise_return(v, p, sums, "when its host is well, and nobody works on it", &s);
 }
 
 /* p: NULL for a store without a pair. */
@@ -135,7 +136,7 @@ void failover_judge(const Mq__StatusView *v, const struct mail_sums *sums, struc
         const Mq__PairView *p = v->pairs[i];
         if (p->stage < PAIR_REFUSED && p->moved_ms != 0 && sums->whole &&
             homes_of(sums, p->stores[0]) == 0) {
-            away(v, p, f);
+            away(v, p, sums, f);
         }
         if (p->stage >= PAIR_REFUSED && !p->replaced) {
             takeover(v, p, sums, f);

@@ -54,9 +54,10 @@ static uint64_t silence_ms(const struct observation *o, const Mq__StatusView *v,
                  record_ms_since(v, x->heard_ms));
 }
 
-static void advise(const struct mail_sum *x, const Mq__FeedView *feed, bool dovecot,
+static void advise(const Mq__StatusView *v, const struct mail_sum *x, bool dovecot,
                    struct finding *at)
 {
+    const Mq__FeedView *feed = record_feed(v, x->store);
     struct sentence s;
     const char *host = text_word(feed != NULL ? feed->status->host : "", "its host");
     finding_next(at, &s);
@@ -67,8 +68,7 @@ static void advise(const struct mail_sum *x, const Mq__FeedView *feed, bool dove
     sentence_add(&s,
                  ". To serve this mail from its copy, keep that host off, and: clusterctl "
                  "failover %s --to %s --plan",
-                 text_word(x->store, "STORE"),
-                 text_word(feed != NULL ? feed->status->copy_to : "", "STORE"));
+                 text_word(x->store, "STORE"), text_word(record_partner(v, x->store), "STORE"));
 }
 
 static void judge_store(const struct observation *o, const Mq__StatusView *v,
@@ -95,7 +95,7 @@ static void judge_store(const struct observation *o, const Mq__StatusView *v,
                  x->homes == 1 ? "the" : "their",
                  dovecot != NULL ? "its Dovecot has not answered" : "its host has been silent",
                  span_format(ms, span));
-    advise(x, feed, sure, at);
+    advise(v, x, sure, at);
 }
 
 /* When a site is lost, its feed counts as silent some seconds later than its nodes. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "proto/record_age.h"
 
 struct hosts {
     const Mq__FeedStatus *largest; /* of those that copy: it is home to most users */
@@ -39,7 +40,8 @@ static struct hosts find_hosts(const Mq__StatusView *v, const struct mail_sums *
         }
         h.unrouted = !f->can_route ? f : h.unrouted;
         h.unfenced = !f->can_fence ? f : h.unfenced;
-        h.unshadowed = f->has_postfix && f->shadows == NULL ? f : h.unshadowed;
+        bool is_third = strcmp(record_partner(v, f->copy_to), f->store) != 0;
+        h.unshadowed = f->has_postfix && f->shadows == NULL && !is_third ? f : h.unshadowed;
     }
     return h;
 }

@@ -89,6 +89,25 @@ def test_it_keeps_what_the_partner_has_not_replayed(sites, beijing, shanghai, cl
     eventually(outside.lost, equals=[])
 
 
+@pytest.mark.seconds(45)
+def test_nodes_that_start_after_the_fire_know_who_takes_over(sites, beijing, shanghai, cluster,
+                                                             ledger, full):
+    """A node keeps the status of the feeds in memory, and does not believe the witness."""
+    outside = shadows.start(sites, ledger, full, mode="manual")
+    cluster.change("config set copy.delay_max 10s", confirm="copy.delay_max")
+    outside.gets_mail(LATER, at=beijing, count=3)
+    beijing.burn()
+    cluster.lab.burn(cluster.nodes_at("shanghai"))
+    for node in cluster.nodes_at("shanghai"):
+        node.start()
+    outside.opens()
+    eventually(lambda: "failover beijing --to shanghai" in cluster.findings()["HOME_DOWN"]["hint"])
+    eventually(lambda: "will replay the mail that waits" in
+               cluster.screen("queue takeover beijing --plan"))
+    cluster.change("failover beijing --old-host-is-off burnt", confirm="beijing")
+    eventually(lambda: ledger.lost(shanghai) + outside.lost(), equals=[])
+
+
 @pytest.mark.container
 @pytest.mark.full_only
 @pytest.mark.seconds(900)

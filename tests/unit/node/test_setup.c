@@ -62,6 +62,9 @@ static void each_step_waits_for_the_one_before(void)
     view.mode = MODE_AUTO;
     hosts[0].shadows = &shadows;
     CHECK_STR_EQ(step(), "on mx2: mailfeed configure --shadows");
+    hosts[0].copy_to = names[2]; /* so mx2 has a third store */
+    CHECK_STR_EQ(step(), "");
+    hosts[0].copy_to = names[1];
     hosts[1].has_postfix = false;
     CHECK_STR_EQ(step(), "");
 }
