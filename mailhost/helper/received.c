@@ -95,11 +95,11 @@ bool received_find_ids(struct doveadm_server *s, const char *ids, char *out)
     snprintf(since, sizeof(since), "%llu",
              (unsigned long long)(scan->oldest_us / 1000000 - EARLIER_S));
     (void)doveadm_server_stream(s, WORDS("fetch", "hdr.received", "since", since), take, scan);
-    if (s->lost || s->fd < 0) {
-        return false;
-    }
     (void)doveadm_server_stream(
         s, WORDS("fetch", "hdr.received", "mailbox", KEPT_PREFIX "*", "since", since), take, scan);
+    if (s->lost || s->fd < 0) { /* half an answer would let the shadows replay mail */
+        return false;
+    }
     *out = '\0';
     for (const struct wanted *w = scan->wanted; w < scan->wanted + scan->wanted_n; w++) {
         out = w->found ? stpcpy(stpcpy(out, " "), w->id) : out;
