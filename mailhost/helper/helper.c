@@ -31,6 +31,11 @@
 #define EXIT_FAILED  74
 #define REST_MS_MAX  1000 /* to wait for a busy child before it is killed */
 
+/* Beside those of the visits: one for each session of the gate, and some for takeovers, sweeps and
+ * maps. The limit only stops a feed that somebody has taken over. A sound feed must stay below it,
+ * because all its questions would wait for the end of some child. */
+#define OTHER_KEEPERS_MAX 320u
+
 /* The kernel fills all of the control buffer, whose size is rounded up. */
 #define FDS_ROOM ((sizeof(union helper_control) - CMSG_LEN(0)) / sizeof(int))
 
@@ -380,8 +385,7 @@ struct children {
     uint64_t expire_at_ms;
 };
 
-/* There is one keeper for a sweep, one for a look for hints, two for routing, and one for each
- * visit. More must wait. Workers stay, so nothing waits for their end. */
+/* Workers stay, so nothing waits for their end. */
 static void reap(struct children *c, uint64_t keepers_max)
 {
     pid_t pid;
@@ -445,7 +449,7 @@ void helper_serve(int socket, const struct feed_config *config)
     int feed = take_socket(socket);
     prctl(PR_SET_NAME, "mailfeed-helper");
     while (receive(feed, &o)) {
-        reap(&children, config->imap_children_max + 1 + (config->routes_n > 0 ? 2 : 0));
+        reap(&children, config->imap_children_max + OTHER_KEEPERS_MAX);
         if (order_valid(&o)) {
             start(&children, feed, &o, config);
         }
