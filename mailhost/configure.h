@@ -20,6 +20,7 @@
 enum configure_mode {
     CONFIGURE_ASK,         /* without a terminal it only shows the file, and fails */
     CONFIGURE_YES,         /* it does not ask */
+    CONFIGURE_SHOWN,       /* only for configure_postfix(): as YES, after a PRINT */
     CONFIGURE_PRINT,       /* it prints the settings, and changes nothing */
     CONFIGURE_UNDO,        /* it removes the file and the map, and leaves the kept mail */
     CONFIGURE_UNDO_POSTFIX /* only for configure_postfix() */

@@ -103,10 +103,12 @@ static enum status carry_out(const struct feed_config *c, enum shadow_mode wante
                              struct error *e)
 {
     int feed = wanted == SHADOWS_REQUIRE && mode != CONFIGURE_PRINT ? dial_milter(c) : -2;
-    printf("# For [postfix] shadow = %s, Postfix needs these commands%s%s:\n",
-           words_shadow_mode(wanted), postconf_first(c) != NULL ? ", with -c " : "",
-           postconf_first(c) != NULL ? postconf_first(c) : "");
-    (void)make_changes(NULL, changes, e);
+    if (mode != CONFIGURE_SHOWN) {
+        printf("# For [postfix] shadow = %s, Postfix needs these commands%s%s:\n",
+               words_shadow_mode(wanted), postconf_first(c) != NULL ? ", with -c " : "",
+               postconf_first(c) != NULL ? postconf_first(c) : "");
+        (void)make_changes(NULL, changes, e);
+    }
     if (feed == -1) {
         printf("WARNING: Postfix will answer all mail with 451 until you restart mailfeed.\n");
     } else if (feed >= 0) {
@@ -262,16 +264,17 @@ enum status configure_shadows(struct feed_config *c, const char *file, enum conf
     s = s == OK && mode == CONFIGURE_ASK ? configure_ask("Do this, and reload Postfix?", e) : s;
     s = s == OK && !required ? require_shadows(file, e) : s;
     if (s == OK && !spawn_wait(WORDS("systemctl", "restart", "mailfeed"))) {
-        return error_set(e, STATUS_IO,
-                         "the feed has not started, and Postfix is as it was. What "
-                         "to do: start the feed, and run mailfeed configure");
+        return error_set(
+            e, STATUS_IO,
+            "systemd has not restarted the feed, and Postfix is as it was. What to "
+            "do: restart it, and run mailfeed configure (in containers: containers.md)");
     }
     if (s == OK && !configure_wait(c, NULL)) {
         return error_set(e, STATUS_IO,
                          "the feed does not answer, and Postfix is as it was. What "
                          "to do: read clusterctl status, and repeat the command");
     }
-    return s == OK ? configure_postfix(c, CONFIGURE_YES, e) : s;
+    return s == OK ? configure_postfix(c, CONFIGURE_SHOWN, e) : s;
 }
 
 bool configure_wait(const struct feed_config *c, const char *queue)

@@ -24,8 +24,9 @@ static size_t argument_size(const char *text)
  * word after its last option. *out_options: it has options, so it is no sentence about the tool. */
 static size_t command_size(const char *text, bool *out_options)
 {
-    size_t n = strlen("clusterctl"), options_end = 0;
-    if (strncmp(text, "clusterctl ", n + 1) != 0) {
+    size_t n = strcspn(text, " \n"), options_end = 0;
+    if (strncmp(text, "clusterctl ", n + 1) != 0 &&
+        strncmp(text, "mailfeed configure", strlen("mailfeed configure")) != 0) {
         return 0;
     }
     for (bool after_option = false; text[n] == ' ' && strchr(".,;:)", text[n - 1]) == NULL;) {

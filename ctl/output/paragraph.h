@@ -10,7 +10,7 @@
 /* The text begins at column `at`; later lines are indented by `indent`. A word that is too long
  * stands alone. An empty line (two newlines) stays one. The last line ends with a newline.
  *
- * People paste the commands of clusterctl that a text names. So a command stays on one line if a
+ * People paste the commands that a text names. So a command stays on one line if a
  * line can hold it. The lines of a longer command end with a backslash. */
 void paragraph_print(const char *text, size_t at, size_t indent, FILE *out);
 /* The same with another width than PARAGRAPH_WIDTH. */
