@@ -52,6 +52,8 @@ class Demo:
         heading("1. Beijing and Shanghai run Postfix, Dovecot and Mailquorum, in the mode auto.")
         for site in self.sites:
             site.dovecot.version = versions()[0]
+            for short_timer_of_tests in ("feed.lease_ttl", "dovecot.sweep_interval"):
+                del site.feed.settings[short_timer_of_tests]
         self.sites.start(*self.users, format="maildir", postfix=True, mode="auto",
                          shadow="require")
         for site in self.sites:
