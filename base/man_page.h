@@ -10,7 +10,7 @@
 
 #include "base/settings.h"
 
-/* The header and NAME. Version: "Mailquorum 0.1.0". */
+/* The header and NAME. Version: "Mailquorum 1.0.0". */
 void man_begin(FILE *out, const char *name, unsigned section, const char *version,
                const char *summary);
 void man_section(FILE *out, const char *title);

@@ -1,5 +1,5 @@
 # mailquorum-messages(7) from docs/messages.md: "##" begins a section, "###" an item.
-# awk -v version=0.1.0 -f this messages.md
+# awk -v version=1.0.0 -f this messages.md
 function roff(text) {
     gsub(/\\/, "\\e", text)
     gsub(/-/, "\\-", text)

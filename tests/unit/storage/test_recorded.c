@@ -1,13 +1,10 @@
 /* What apply has answered and written before, it must answer and write again:
- * tests/recorded/level-N.gz
- * holds commands of feature level N with the results that they had. Another result makes the
- * replicas of
- * two releases differ (docs/upgrade.md).
+ * tests/recorded/level-N.gz holds commands of feature level N with the results that they had.
+ * Another result makes the replicas of two releases differ (docs/upgrade.md).
  *
  * The commands come from the other tests of storage/: tests/recorded/record runs them with
- * MQ_RECORD=DIR,
- * each db then leaves its log there (db_rig.h), and this program turns the logs into the
- * file. */
+ * MQ_RECORD=DIR. Each db then leaves its log there (db_rig.h), and this program turns the logs into
+ * the file. */
 #include <dirent.h>
 
 #include "base/hash.h"
@@ -163,8 +160,7 @@ static void explain(const struct replay *r, unsigned log, uint32_t entry, unsign
     printf(
         "apply gives another result than before: level %u, log %u, entry %u (%s).\n"
         "  In a cluster that is upgraded node by node, replicas would differ.\n"
-        "  Do it only from a new feature level on, and record an example of it: docs/upgrade.md.\n"
-        "  While formats may still change, tests/recorded/record records all anew.\n",
+        "  Do it only from a new feature level on, and record an example of it: docs/upgrade.md.\n",
         level, log, entry, name);
 }
 
