@@ -66,6 +66,7 @@ static const char *const problem_ids[] = {
     [PROBLEM_VANISHED] = "MQ-SHADOW-VANISHED",
     [PROBLEM_REPLAY] = "MQ-SHADOW-REPLAY",
     [PROBLEM_EMERGENCY] = "MQ-EMERGENCY",
+    [PROBLEM_PARTNER_QUEUE] = "MQ-SHADOW-WAITS",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -491,6 +492,9 @@ static const struct problem_row {
      "this host accepts mail without a second shadow, because store %n takes none: %s",
      "check that mailfeed runs there. If that host has no shadows yet, run there: mailfeed "
      "configure --shadows"},
+    {PROBLEM_ALONE, CAUSE_UNSET,
+     "this host accepts mail without a second shadow, because its store has no partner",
+     "clusterctl copy pair"},
     {PROBLEM_DEFERS, CAUSE_NONE,
      "Postfix answers all new mail with 451. It gets no second shadow, and no quorum lets this "
      "host go on alone",
@@ -516,6 +520,10 @@ static const struct problem_row {
     {PROBLEM_REPLAY, CAUSE_REFUSED,
      "%u {message waits|messages wait} for the replay. That of %n has failed: %n",
      "check that Postfix runs on that host, and " CONFIGURE ". The feed tries again"},
+    {PROBLEM_PARTNER_QUEUE, CAUSE_NONE,
+     "%u accepted {message waits|messages wait} in the queue at store %n, whose host is silent",
+     "if that host is off and stays away, let this one deliver the mail: clusterctl queue takeover "
+     "%n --plan"},
     {PROBLEM_EMERGENCY, CAUSE_NONE,
      "until %t this host takes mail only from users who have logged in, and from the listed "
      "partners",

@@ -79,6 +79,7 @@ enum problem_kind {
     PROBLEM_VANISHED,
     PROBLEM_REPLAY,
     PROBLEM_EMERGENCY,
+    PROBLEM_PARTNER_QUEUE, /* mail waits at a silent partner */
     PROBLEM_KINDS
 };
 

@@ -28,6 +28,14 @@ static bool has_shadows(const Mq__FeedView *feed)
     return feed != NULL && feed->status->shadows != NULL;
 }
 
+/* A node that has just started may have heard neither host. */
+static bool may_have_shadows(const Mq__StatusView *v, const char *store)
+{
+    const Mq__FeedView *feed = record_feed(v, store);
+    feed = feed != NULL ? feed : record_feed(v, record_partner(v, store));
+    return feed == NULL || has_shadows(feed);
+}
+
 /* The setting is read only now, because a host that is alone changes the version. */
 static enum status write_order(struct ctl *c, const char *store, unsigned takes, uint64_t now_ms)
 {
@@ -46,8 +54,7 @@ void queue_takeover_with_users(struct ctl *c, const Mq__StatusView *v, const cha
                                struct screen *s)
 {
     const Mq__FeedView *host = record_feed(v, store);
-    const char *partner = record_partner(v, store);
-    if (!has_shadows(host != NULL ? host : record_feed(v, partner))) {
+    if (!may_have_shadows(v, store)) {
         return;
     }
     const char *name = text_word(host != NULL ? host->status->host : store, "HOST");
@@ -63,7 +70,17 @@ void queue_takeover_with_users(struct ctl *c, const Mq__StatusView *v, const cha
                     name, c->error.text, name);
         c->error = (struct error){0};
     } else {
-        screen_note(s, "%s takes over the queue of %s", partner, name);
+        screen_note(s, "%s takes over the queue of %s%s",
+                    text_word(record_partner(v, store), "its partner"), name,
+                    host != NULL ? "" : ", if it has shadows");
+    }
+}
+
+void queue_takeover_advise(const Mq__StatusView *v, const char *store, struct screen *s)
+{
+    if (may_have_shadows(v, store)) {
+        screen_note(s, "mail may wait in its queue: clusterctl queue takeover %s --plan",
+                    text_word(store, "STORE"));
     }
 }
 

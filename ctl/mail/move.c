@@ -370,6 +370,9 @@ static void describe(struct move *m, struct screen *s)
     screen_set(s, "to", json_text_or_null(m->legs_n > 0 ? new_home(m) : NULL));
     screen_set(s, "messages_missing", json_count_or_null(!m->old || m->lacks > 0, m->lacks));
     m->plan->needless = m->users == 0;
+    if (m->plan->needless && m->kind == FAILOVER && m->ages.feeds->status != NULL) {
+        queue_takeover_advise(m->ages.feeds->status, m->plan->name, s);
+    }
     if (m->plan->needless) {
         screen_summary(s,
                        m->kind == FAILBACK ? "all users of %s are at home there"

@@ -15,6 +15,7 @@
 #define ASKED_MS      1000u /* a question that was open so recently is still under way */
 #define ROOM_BYTES    (64u * 1024u)
 #define LOSS_AGAIN_MS 10000u
+#define UNTAKEN_MS    30000u /* an automatic failover has taken over the queue by then */
 #define COMPLAINT_MS  10000u /* a message may lack its shadow so long before that is a problem */
 
 static uint64_t now_ms(const struct shadows *s)
@@ -336,6 +337,7 @@ struct count {
 struct counts {
     struct count unprotected, vanished[SIDES];
     uint64_t unshadowed, unsent;
+    uint64_t untaken; /* mail that waits at the partner */
 };
 
 static void count(struct count *c, const struct shadow *x)
@@ -356,6 +358,8 @@ static struct counts count_all(const struct shadows *s)
         if ((x->flags & (SHADOW_ALARMS | SHADOW_TAKEN)) == SHADOW_ALARMS) {
             count(&c.vanished[x->side], x);
         }
+        c.untaken += x->side == SIDE_PARTNER && shadow_waits(x) && x->size > 0 &&
+                     (x->flags & SHADOW_TAKEN) == 0;
         if (x->side != SIDE_OWN || !accepted || !shadow_at_risk(x, s->spool.safe_ms)) {
             continue;
         }
@@ -397,6 +401,7 @@ static void say_problems(struct shadows *s, const struct counts *c)
 {
     const struct replay *r = &s->replay;
     const char *directory = s->config->state_directory;
+    const char *partner = s->config->copies[COPY_PARTNER].store;
     const struct shadow *oldest = c->unprotected.oldest;
     enum status disk = s->full_ms != 0 ? STATUS_NO_SPACE : s->spool.file.failed;
     bool silent = mirror_is_silent(&s->mirror);
@@ -405,8 +410,12 @@ static void say_problems(struct shadows *s, const struct counts *c)
     set_problem(s, PROBLEM_DEFERS, "", is_refused(s), (struct problem_facts){0});
     set_problem(s, PROBLEM_ALONE, "", silent && !is_refused(s),
                 (struct problem_facts){
-                    .names = {s->config->copies[COPY_PARTNER].store},
+                    .cause = partner[0] != '\0' ? CAUSE_NONE : CAUSE_UNSET,
+                    .names = {partner},
                     .numbers = {s->mirror.refusal != OK ? s->mirror.refusal : STATUS_UNREACHABLE}});
+    set_problem(s, PROBLEM_PARTNER_QUEUE, "",
+                c->untaken > 0 && s->mirror.refusal == OK && s->mirror.silent_ms >= UNTAKEN_MS,
+                (struct problem_facts){.names = {partner, partner}, .numbers = {c->untaken}});
     const char *id = oldest != NULL ? oldest->id : "";
     set_problem(s, PROBLEM_UNPROTECTED, "",
                 !silent && oldest != NULL && wall_ms() > oldest->since_ms + COMPLAINT_MS,
