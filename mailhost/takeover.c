@@ -99,15 +99,15 @@ static struct takeover_box *find_box(struct takeover_user *u, ProtobufCBinaryDat
     return NULL;
 }
 
-/* Messages that the old home cannot read do not count, because no run could copy them. If a third
- * store has a copy of the mailbox, the record does not say since when its old mail waits.
- * UIDVALIDITY is a time in Dovecot, and then serves as the earliest possible one. */
+/* If a third store has a copy of the mailbox, the record does not say since when its old mail
+ * waits. UIDVALIDITY is a time in Dovecot, and then serves as the earliest possible one. */
 static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
                       const Mq__StoreCursor *here)
 {
     const Mq__StoreCursor *home = user_record_store(m, u->user->home.store);
     if (!u->user->automatic || home == NULL ||
-        home->messages <= home->damaged + (here != NULL ? here->messages : 0)) {
+        !takeover_plan_lacks(home->messages, home->damaged, here != NULL ? here->messages : 0,
+                             here != NULL ? here->sole_messages : 0)) {
         return false;
     }
     uint64_t since_ms = here != NULL ? here->missing_ms

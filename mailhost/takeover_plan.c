@@ -48,3 +48,8 @@ uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t room, uint
     uint64_t highest = own > others ? own : others;
     return highest < max - room ? highest + room : max;
 }
+
+bool takeover_plan_lacks(uint64_t at_home, uint64_t damaged, uint64_t here, uint64_t only_here)
+{
+    return at_home + only_here > damaged + here;
+}

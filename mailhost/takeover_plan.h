@@ -56,5 +56,9 @@ uint64_t takeover_plan_room(bool recovered, bool home_reported, uint64_t generat
 /* The next UID or MODSEQ of a mailbox. own: what this store has. others: the highest that another
  * store has reported. The result is at most `max`, and never below `own`. */
 uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t room, uint64_t max);
+/* Does the copy of a mailbox lack mail of its home? All numbers count messages. Those that the home
+ * cannot read do not count, because no run could copy them. Those that only the copy has make up
+ * for none: an old image has mail that was deleted since. */
+bool takeover_plan_lacks(uint64_t at_home, uint64_t damaged, uint64_t here, uint64_t only_here);
 
 #endif

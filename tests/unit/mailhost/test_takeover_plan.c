@@ -87,8 +87,17 @@ static void a_home_that_has_not_reported_its_numbers_is_passed_by(void)
     }
 }
 
+static void deleted_mail_in_an_old_image_makes_up_for_no_new_mail(void)
+{
+    CHECK(!takeover_plan_lacks(4, 0, 4, 0));
+    CHECK(!takeover_plan_lacks(4, 1, 3, 0));
+    CHECK(!takeover_plan_lacks(4, 0, 7, 3));
+    CHECK(takeover_plan_lacks(4, 0, 4, 3));
+}
+
 CHECK_MAIN
 {
+    RUN(deleted_mail_in_an_old_image_makes_up_for_no_new_mail);
     RUN(the_gate_closes_first_and_all_numbers_are_raised_before_the_confirmation);
     RUN(a_failure_or_another_order_ends_each_step_before_the_confirmation);
     RUN(a_user_without_a_copy_waits_for_a_first_mailbox);
