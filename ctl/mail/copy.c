@@ -350,6 +350,13 @@ static void show_way(struct plan *plan, const struct pair *p, unsigned i, const 
     screen_line(plan->s, "  %s sends %s message%s (%s) to %s", p->of[i].name,
                 COUNT_IF_KNOWN(x->sole_messages, old), x->sole_messages == 1 ? "" : "s",
                 old && x->sole_messages == 0 ? "?" : size_format(x->sole_bytes, size), to);
+    if (x->homes == 0 && x->sole_messages > 0) {
+        screen_note(plan->s,
+                    "%s has no users, but it has mail that their home lacks. If that is an old "
+                    "copy, deleted mail would come back. To prevent that, first apply: clusterctl "
+                    "copy seed %s --plan",
+                    p->of[i].name, text_word(p->names[i], "STORE"));
+    }
 }
 
 static enum status pair_make(struct plan *plan, void *arg)

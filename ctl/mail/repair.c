@@ -322,7 +322,8 @@ static enum status describe_repair(struct repairs *m, struct screen *s)
     screen_note(s, m->repair == REPAIR_SEED
                        ? "to bring the mail of the seed home instead: clusterctl repair"
                        : "deliveries may go on. Mail that a user has deleted stays deleted: "
-                         "clusterctl undelete brings that back");
+                         "clusterctl undelete brings that back. But if the copy began as an old "
+                         "image, its deleted mail returns. Then use clusterctl copy seed");
     if (m->emptied > 0) {
         screen_note(s,
                     "the INBOX of %s may be gone at home, and all mail of the copy comes back. Do "
