@@ -1077,7 +1077,9 @@ const struct command commands[] = {
              "key, so it cannot read what it keeps. clusterctl init makes the first key.\n\n"
              "To change the key, add the new line at the end of log.key on every data and standby "
              "node, and restart the nodes one by one. Then make it the first line, and restart "
-             "them again. Keep the old line, because it opens what was encrypted before.",
+             "them again. Keep the old line, because it opens what was encrypted before. "
+             "Also put the new file in place of each log.key in the directory of init, because "
+             "member add and member replace take it from there.",
      .flags = {"out"},
      .marks = OFFLINE,
      .examples = {{"cert log-key --out new", "into ./new"}},

@@ -317,13 +317,14 @@ static bool has_data_in_use(const char *data_directory, const Mq__Layout *f)
     return in_use;
 }
 
-/* NOT_FOUND: the machine lacks this part. CONFLICT: it has another one. */
+/* NOT_FOUND: the machine lacks this part. CONFLICT: it has another one. After a rotation the
+ * log.key of the machine has more lines than that of init, and may be the last with the new key. */
 static enum status compare(const struct join *j, enum part p)
 {
     ProtobufCBinaryData there = {0};
     enum status s = read_file(part_path(j->dir, p).text, &there, &(struct error){0});
-    bool same = s == OK && there.len == j->data[p].len &&
-                memcmp(there.data, j->data[p].data, there.len) == 0;
+    bool same = s == OK && (there.len == j->data[p].len || p == LOG_KEY) &&
+                memmem(there.data, there.len, j->data[p].data, j->data[p].len) != NULL;
     free(there.data);
     return s == OK && !same ? STATUS_CONFLICT : s;
 }

@@ -213,6 +213,19 @@ static void each_of_three_machines_gets_its_own_keys_and_no_others(void)
     CHECK(!exists("wit1/log.key") && !exists("wit1/host.key") && !exists("wit1/console.key"));
 }
 
+static void a_join_keeps_a_log_key_that_was_rotated(void)
+{
+    char path[300];
+    CHECK_EQ(run("clusterctl join %/m/mx1.join --out %/rotated"), EXIT_HEALTHY);
+    snprintf(path, sizeof(path), "%s/rotated/log.key", dir);
+    FILE *key = fopen(path, "a");
+    CHECK(key != NULL && fputs("key-2 is newer\n", key) >= 0 && fclose(key) == 0);
+    snprintf(path, sizeof(path), "%s/rotated/node.key", dir);
+    CHECK_EQ(unlink(path), 0); /* so it is no repeat */
+    CHECK_EQ(run("clusterctl join %/m/mx1.join --out %/rotated"), EXIT_HEALTHY);
+    CHECK(file_has("rotated/log.key", "key-2"));
+}
+
 static void a_join_can_be_repeated_but_not_with_another_file(void)
 {
     char path[300];
@@ -273,6 +286,7 @@ CHECK_MAIN
     RUN(init_makes_what_each_node_needs_and_no_more);
     RUN(init_never_writes_over_anything);
     RUN(each_of_three_machines_gets_its_own_keys_and_no_others);
+    RUN(a_join_keeps_a_log_key_that_was_rotated);
     RUN(a_join_can_be_repeated_but_not_with_another_file);
     RUN(wrong_machines_are_refused_before_the_first_file);
     RUN(hosts_with_one_certificate_name_get_two_names);
