@@ -391,10 +391,11 @@ static enum status configure(struct ctl *c, struct error *e)
         return OK; /* a unix socket needs no configuration */
     }
     if (s == STATUS_NOT_FOUND) {
-        return error_set(e, s,
-                         "there is no configuration %s. What to do: --config FILE, or "
-                         "MAILQUORUM_CONFIG; on a node's own machine --node unix:SOCKET",
-                         given ? file : CTL_CONFIG_FILE);
+        return error_set(
+            e, s,
+            "there is no configuration %s. What to do: on a new machine, "
+            "clusterctl join FILE. Else --config FILE, MAILQUORUM_CONFIG, or --node unix:SOCKET",
+            given ? file : CTL_CONFIG_FILE);
     }
     return s;
 }

@@ -100,7 +100,9 @@ static void bootstrapping(const struct observation *o, struct findings *f)
     finding_text(at, &s);
     sentence_add(&s, "the cluster does not exist yet: %s is %s", o->nodes[o->self].name, o->note);
     finding_next(at, &s);
-    sentence_add(&s, "start mailquorumd on all nodes. The cluster begins when they have met once");
+    sentence_add(&s,
+                 "run clusterctl join on each machine, and open the port of the nodes (7410). The "
+                 "cluster begins when they have met once");
 }
 
 /* Lists the nodes that are awaited. */
@@ -651,7 +653,8 @@ static void silent_nodes(const struct observation *o, struct findings *f)
     since_text(o, at, since, &s);
     sentence_add(&s, ". It is not known yet whether the node has stopped or the network is cut");
     finding_next(at, &s);
-    sentence_add(&s, "ask again in a few seconds");
+    sentence_add(
+        &s, "ask again in a few seconds. If this stays, check the firewall in both directions");
 }
 
 void failure_judge(const struct observation *o, struct findings *f)
