@@ -33,7 +33,7 @@ class Fresh:
         self.lab, self._run_long = lab, run_long
         run_long("docker/base-image.sh", release)
         self.id = run("docker", "run", "-d", "-w", "/src", *options, f"mailquorum-base:{release}",
-                      "sleep", "infinity").stdout.strip()
+                      "bash", "-c", "sleep infinity & wait").stdout.strip()  # it reaps orphans
         lab.cleanups.append(lambda: run("docker", "rm", "-fv", self.id))
         copy_sources(lab, self.id, "/src")
 

@@ -31,8 +31,8 @@ RUN apt-get install -y --no-install-recommends /srv/*.deb && systemctl disable d
 """
 # The container sees only its own cgroups, in version 2 as Debian has them. So the guard's unit
 # finds Dovecot, and nothing else. A process of the machine would be listed as 0.
-BOOT = """umount -R /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup &&
-    ! grep -qx 0 /sys/fs/cgroup/cgroup.procs && exec /sbin/init"""
+OWN_CGROUPS = """umount -R /sys/fs/cgroup && mount -t cgroup2 cgroup2 /sys/fs/cgroup &&
+    ! grep -qx 0 /sys/fs/cgroup/cgroup.procs"""
 DOVECOT = {"2.3": """
 disable_plaintext_auth = no
 mail_location = maildir:~/Maildir
@@ -92,7 +92,7 @@ class Machine:
             "--tmpfs", "/run:exec", "--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec",
             "--cap-add", "SYS_ADMIN", "--cap-add", "SYS_PTRACE",
             "--security-opt", "seccomp=unconfined", "--security-opt", "apparmor=unconfined",
-            *options, image, "sh", "-c", BOOT)
+            *options, image, "sh", "-c", f"{OWN_CGROUPS} && exec /sbin/init")
         self._wait_for_systemd()
 
     def burn(self):
