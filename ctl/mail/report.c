@@ -310,6 +310,17 @@ static uint64_t store_facts(struct report *r, const struct store_sums *sums)
     return messages;
 }
 
+static bool has_unread_mail(const Mq__StatusView *v)
+{
+    for (size_t i = 0; v != NULL && i < v->n_feeds; i++) {
+        const Mq__FeedStatus *f = v->feeds[i]->status;
+        if (f != NULL && f->copy_to[0] != '\0' && f->scrubbed_ms == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static unsigned show_proof(struct report *r)
 {
     unsigned gaps = proof_gaps(&r->facts);
@@ -322,6 +333,11 @@ static unsigned show_proof(struct report *r)
         if (gap != 0 && r->facts.nothing) {
             screen_line(r->s, "not proved: %s", proof_gap_text(gap));
         }
+    }
+    if (has_unread_mail(r->feeds->status)) {
+        screen_line(r->s,
+                    "not checked: the text of some old mail. Until its first scrub, it counts as "
+                    "copied by its GUID");
     }
     screen_set(r->s, "proved", json_boolean(gaps == 0));
     screen_set(r->s, "unproved", names);
@@ -364,7 +380,9 @@ static void summarize(struct report *r, unsigned gaps, uint64_t held)
     if (r->messages > 0 && r->cover.state != COVER_OFF) {
         size_t n = strlen(r->s->summary);
         snprintf(r->s->summary + n, sizeof(r->s->summary) - n,
-                 ". But shadows bring back the messages that came by Postfix");
+                 r->cover.state >= COVER_SO_FAR
+                     ? ". But shadows bring back the messages that came by Postfix"
+                     : ". Shadows may not have all of those that came by Postfix");
     }
     if (r->unplaced_messages > 0) {
         size_t n = strlen(r->s->summary);
