@@ -196,9 +196,13 @@ static bool has_log_key(const struct topology_node *n)
 enum status init_write_node_config(const char *cluster, const struct topology_node *n,
                                    const char *dir, const char *at, struct error *e)
 {
-    char path[PATH_MAX + 32], beside[PATH_MAX + 32];
+    char path[PATH_MAX + 32], fresh[PATH_MAX + 40], beside[PATH_MAX + 32];
     char *text = NULL;
     text_format(path, sizeof(path), "%s/mailquorumd.conf", dir);
+    if (access(path, F_OK) == 0) {
+        return error_set(e, STATUS_EXISTS, "%s exists", path);
+    }
+    text_format(fresh, sizeof(fresh), "%s.new", path); /* join would keep half a file for ever */
     text_format(beside, sizeof(beside), "%s/data", at);
     const char *data = n->data_directory[0] != '\0' ? n->data_directory : beside;
     int size = asprintf(&text,
@@ -214,9 +218,12 @@ enum status init_write_node_config(const char *cluster, const struct topology_no
     if (size < 0) {
         return error_set(e, STATUS_NO_MEMORY, "out of memory");
     }
-    enum status s = init_write_file(path, (struct bytes){(uint8_t *)text, (size_t)size}, 0644, e);
+    (void)unlink(fresh);
+    enum status s = init_write_file(fresh, (struct bytes){(uint8_t *)text, (size_t)size}, 0644, e);
     free(text);
-    return s;
+    return s != OK || rename(fresh, path) == 0
+               ? s
+               : error_set(e, status_from_errno(errno), "%s: %s", path, strerror(errno));
 }
 
 static enum status node_make(struct layout_run *r, const struct topology_node *n)
