@@ -264,10 +264,10 @@ static void forgotten(const Mq__StatusView *v, const struct mail_sum *x, struct 
     at->since_ms = record_ms_since(v, x->heard_ms);
     finding_text(at, &s);
     record_age_text(&age, x->store, &s);
-    text_format(at->next, sizeof(at->next),
-                "start mailfeed on its host. If the store is gone for good: clusterctl store "
-                "forget %s --plan",
-                text_word(x->store, "STORE"));
+    text_format(
+        at->next, sizeof(at->next),
+        "start mailfeed on its host. If the store is gone for good: clusterctl %s %s --plan",
+        x->homes > 0 ? "failover" : "store forget", text_word(x->store, "STORE"));
 }
 
 /* With three stores, MAIL_ONCE stays away while any two of them have the mail. */

@@ -53,6 +53,8 @@ void verdict_judge(const struct observation *o, struct verdict *out_v)
     sentence_init(&s, out_v->survives, sizeof(out_v->survives));
     if (o->quorum && findings_have(&out_v->findings, FINDING_STARTING)) {
         sentence_add(&s, "was opened just now: it is not known yet what it survives");
+    } else if (o->quorum && findings_have(&out_v->findings, FINDING_NODE_UNHEARD)) {
+        sentence_add(&s, "misses a node: it is not known yet what it survives");
     } else if (o->quorum) {
         survival_text(o, &out_v->survival, &s);
     }

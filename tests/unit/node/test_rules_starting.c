@@ -149,7 +149,8 @@ static const struct situation situations[] = {
      SEVERITY_YELLOW, "NODE_DOWN", WITHOUT_BJ,
      "for 0.15s: bj2 (beijing) has been DOWN since 15:59:59Z: its mailquorumd was told to stop"},
     {"a node is silent for less than 2 s", SH1, silent_just_now, SEVERITY_YELLOW, "NODE_UNHEARD",
-     WHOLE, "for 0.30s: sh1 no longer hears bj2 since 15:59:59Z. It is not known yet whether"},
+     "misses a node: it is not known yet what it survives",
+     "for 0.30s: sh1 no longer hears bj2 since 15:59:59Z. It is not known yet whether"},
     {"and then the others still hear it", SH1, silent_and_alive, SEVERITY_YELLOW, "LINK_CUT", "",
      "for 2.10s: no connection between bj2 and sh1"},
 };
