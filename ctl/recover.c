@@ -56,6 +56,14 @@ static bool is_here(const struct recovery *r, const struct store_sum *x)
     return strcmp(x->site, r->me->site) == 0;
 }
 
+/* True for one row of each such store. The name of a queue has a row, too, but no mail. */
+static bool is_lost_store(const struct recovery *r, unsigned at)
+{
+    struct store_sum all = store_sums_of(&r->sums, r->sums.of[at].store);
+    return is_first_of_store(&r->sums, at) && !is_here(r, &r->sums.of[at]) &&
+           all.mailboxes + all.homes > 0;
+}
+
 static enum status find_survivors(struct recovery *r, struct plan *p)
 {
     const struct cluster_view *v = r->c->view;
@@ -191,7 +199,7 @@ static enum status make(struct plan *p, void *arg)
                 "may be lost: the last changes of homes, users and settings, if only the "
                 "other nodes had them");
     for (unsigned i = 0; i < r->sums.n; i++) {
-        if (is_first_of_store(&r->sums, i) && !is_here(r, &r->sums.of[i])) {
+        if (is_lost_store(r, i)) {
             show_loss(r, p->s, rows, &r->sums.of[i]);
         }
     }
@@ -341,8 +349,7 @@ static void show_homes(const struct recovery *r, struct screen *s)
     }
     for (unsigned i = 0; i < r->sums.n; i++) {
         const struct store_sum *x = &r->sums.of[i];
-        if (is_first_of_store(&r->sums, i) && !is_here(r, x) &&
-            store_sums_of(&r->sums, x->store).homes > 0) {
+        if (is_lost_store(r, i) && store_sums_of(&r->sums, x->store).homes > 0) {
             screen_line(s, "clusterctl failover %s --to %s --old-host-is-off recover", x->store,
                         here);
         }
@@ -371,7 +378,7 @@ static void show_next(const struct recovery *r, struct screen *s)
         s,
         "4. Start Dovecot and mailfeed there. If the mail disk has survived, fetch its last mail:");
     for (unsigned i = 0; i < r->sums.n; i++) {
-        if (is_first_of_store(&r->sums, i) && !is_here(r, &r->sums.of[i])) {
+        if (is_lost_store(r, i)) {
             screen_line(s, "clusterctl repair %s", r->sums.of[i].store);
         }
     }

@@ -257,7 +257,8 @@ static enum status find_users(struct move *m)
     }
     if (m->kind == FAILBACK) {
         return ctl_refuse(m->c, STATUS_NOT_FOUND,
-                          "no feed at the site %.100s says that it has a partner. clusterctl feed "
+                          "no feed at the site %.100s says that it has a partner. Does its mail "
+                          "host run? clusterctl feed "
                           "list names the sites",
                           a->args[0]);
     }

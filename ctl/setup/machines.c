@@ -65,10 +65,12 @@ static void choose_label(struct machine *m, const char *otherwise)
 static void ask(struct ctl *c, const char *question, char value[ANSWER_SIZE])
 {
     char line[ANSWER_SIZE], answer[ANSWER_SIZE];
-    fprintf(c->err, value[0] != '\0' ? "  %s [%s]: " : "  %s: ", question, value);
-    if (fgets(line, sizeof(line), stdin) != NULL && sscanf(line, "%255s", answer) == 1) {
-        memcpy(value, answer, ANSWER_SIZE);
-    }
+    do {
+        fprintf(c->err, value[0] != '\0' ? "  %s [%s]: " : "  %s: ", question, value);
+        if (fgets(line, sizeof(line), stdin) != NULL && sscanf(line, "%255s", answer) == 1) {
+            memcpy(value, answer, ANSWER_SIZE);
+        }
+    } while (value[0] == '\0' && !feof(stdin) && !ferror(stdin));
 }
 
 static void ask_for_all(struct ctl *c, struct machine m[HOSTS + 1])
