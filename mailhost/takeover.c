@@ -411,10 +411,12 @@ static void say_problem(struct takeover *t)
         problem_clear(t->problems, PROBLEM_TAKEOVER, "");
         return;
     }
-    problem_raise(
-        t->problems, PROBLEM_TAKEOVER, "", clock_wall_ms(&clock_system),
-        &(struct problem_facts){
-            .cause = t->cause, .names = {t->named->name}, .numbers = {t->homes->moving_n}});
+    const char *user = t->named->name;
+    problem_raise(t->problems, PROBLEM_TAKEOVER, "", clock_wall_ms(&clock_system),
+                  &(struct problem_facts){
+                      .cause = feed_config_follows(t->config, user) ? t->cause : CAUSE_UNSET,
+                      .names = {user, user},
+                      .numbers = {t->homes->moving_n}});
 }
 
 /* The shadows must outlive the move, because the safe time of the old home may jump with it. */

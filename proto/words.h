@@ -120,8 +120,10 @@ enum problem_cause {
     CAUSE_LOGIN,           /* of a probe, as the next two */
     CAUSE_DELIVERY,
     CAUSE_SMTP,
-    CAUSE_COPY = 64 /* + enum mail_end: how the copying of a user failed */
+    CAUSE_COPY = 64 /* and above: see CAUSE_OF_COPY() */
 };
+/* end: the enum mail_end with which the copying of a user has failed. */
+#define CAUSE_OF_COPY(end) ((enum problem_cause)(CAUSE_COPY + (int)(end)))
 
 struct words {
     const char *id; /* docs/messages.md */

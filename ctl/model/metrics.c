@@ -355,7 +355,7 @@ static enum severity severity_of(const struct figure *f, const json_t *all)
         double severity = json_number_value(json_object_get(finding, "value"));
         text_format(id, sizeof(id), " %s ", json_string_value(json_object_get(finding, "id")));
         if (strstr(f->findings, id) != NULL) {
-            return severity < SEVERITY_RED ? (enum severity)severity : SEVERITY_RED;
+            return severity < (double)SEVERITY_RED ? (enum severity)severity : SEVERITY_RED;
         }
     }
     return SEVERITY_OK;

@@ -76,11 +76,10 @@ static void carry_out(struct copier *c, struct copy_user *u, struct schedule_ste
     if (step.problem == PROBLEM_ENDS) {
         clear_problem(c, PROBLEM_COPY, u->name);
     } else if (step.problem == PROBLEM_BEGINS) {
-        raise_problem(
-            c, PROBLEM_COPY, u->name,
-            &(struct problem_facts){.cause = (enum problem_cause)(CAUSE_COPY + step.cause),
-                                    .names = {target(c)->store, why},
-                                    .numbers = {u->failures}});
+        raise_problem(c, PROBLEM_COPY, u->name,
+                      &(struct problem_facts){.cause = CAUSE_OF_COPY(step.cause),
+                                              .names = {target(c)->store, why},
+                                              .numbers = {u->failures}});
     }
     if (step.undelete && c->errand.phase == DSYNC_IDLE) {
         c->errand.undelete = u->repair.undelete;
