@@ -77,6 +77,7 @@ class Postfix(Process):
 
     def start(self):
         self.config_dir.mkdir(parents=True, exist_ok=True)
+        self.log_file.touch()  # Postfix 3.9 and later would make it unreadable for the feed
         # `postfix check` would make these directories, but it takes seconds.
         for path in (self.dir / "data", *(self.dir / "queue" / name for name in QUEUE_DIRECTORIES)):
             path.mkdir(parents=True, exist_ok=True)
