@@ -25,7 +25,8 @@ BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-co
        liblz4-1 liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev
        libevent-dev libspf2-dev libzstd-dev)
 TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs systemd groff-base zsh
-      mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8)
+      mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8
+      git)
 PACKAGE=(build-essential debhelper po-debconf)
 DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd dovecot-pop3d postfix haproxy python3 iproute2 jq
       openssl procps)
