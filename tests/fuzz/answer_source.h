@@ -11,7 +11,7 @@ static ProtobufCMessage *some_fields(struct source *s, const ProtobufCMessageDes
 {
     uint8_t *m = source_alloc(s, d->sizeof_message);
     ProtobufCMessage *message = (ProtobufCMessage *)(void *)m;
-    d->message_init(message);
+    protobuf_c_message_init(d, message);
     for (unsigned n = source_byte(s) % 4u + 1; n > 0; n--) {
         const ProtobufCFieldDescriptor *f = &d->fields[source_byte(s) % d->n_fields];
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {

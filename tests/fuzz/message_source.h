@@ -217,7 +217,7 @@ static ProtobufCMessage *source_message(struct source *s, const ProtobufCMessage
 {
     uint8_t *m = source_alloc(s, d->sizeof_message);
     ProtobufCMessage *message = (ProtobufCMessage *)(void *)m;
-    d->message_init(message);
+    protobuf_c_message_init(d, message);
     if (d == &mq__token__descriptor) {
         uint8_t c = source_byte(s);
         Mq__Token *t = (Mq__Token *)(void *)m;

@@ -40,7 +40,7 @@ walk() {
                 n = split(uses[object], symbol, " ")
                 for (i = 1; i <= n; i++) {
                     s = symbol[i]
-                    if (s in allowed || s ~ /^__(asan|ubsan|sanitizer)_/) continue
+                    if (s in allowed || s ~ /^__(st[a-z]+_)?(asan|ubsan|sanitizer)_/) continue
                     if (!(s in home)) {
                         print object ":1: uses " s ", which is not in symbols/" rule ".txt" \
                             " (reached by " from[object] ")"

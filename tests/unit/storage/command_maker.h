@@ -263,7 +263,7 @@ static void maker_list(struct maker *m, const ProtobufCFieldDescriptor *f, uint8
 static ProtobufCMessage *maker_message(struct maker *m, const ProtobufCMessageDescriptor *d)
 {
     uint8_t *message = maker_alloc(m, d->sizeof_message);
-    d->message_init((ProtobufCMessage *)(void *)message);
+    protobuf_c_message_init(d, message);
     for (unsigned i = 0; i < d->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &d->fields[i];
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
