@@ -53,8 +53,9 @@ groups:
           message: DOCTOR
           next: clusterctl doctor smtp
 
-      # The forecast of `status` (node/health/forecast.h). The trend is the smallest rise between
-      # means of three minutes. A burst, or one large file, is too uneven to have one.
+      # Like the forecast of `status` (node/health/forecast.h), but the trend is the average rise
+      # between means of three minutes. The smallest one let noise interrupt the alert. A burst, or
+      # one large file, is too uneven to have a trend.
       - record: mailquorum:usage_ratio:mean3m
         expr: max by (job, kind, object) (avg_over_time(mailquorum_usage_ratio[3m]))
       - record: mailquorum:usage_ratio:rise3m
@@ -62,7 +63,7 @@ groups:
       - record: mailquorum:usage_ratio:eta_seconds
         expr: |
           180 * ((1 - mailquorum:usage_ratio:mean3m)
-                 / (min_over_time(mailquorum:usage_ratio:rise3m[6m]) > 0) - 0.5)
+                 / (avg_over_time(mailquorum:usage_ratio:rise3m[6m]) > 0) - 0.5)
           and mailquorum:usage_ratio:rise3m offset 6m
           and 5 * min_over_time(mailquorum:usage_ratio:rise3m[6m])
               >= max_over_time(mailquorum:usage_ratio:rise3m[6m])

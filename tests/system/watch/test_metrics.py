@@ -1,6 +1,5 @@
 """A real Prometheus scrapes the console, and takes the rules and the dashboard of the package."""
 import json
-import random
 import re
 import shutil
 import time
@@ -141,8 +140,7 @@ def test_a_steady_rise_is_announced_and_a_burst_is_not(lab):
                     for minute in (*announced_at, *silent_at)]}
 
     always = [n / 2 for n in range(80)]
-    noise = random.Random(1)  # with some other noise the alert does not fire in minute 30
-    noisy = " ".join(f"{float(value) + noise.uniform(0, 0.06):.6f}"
+    noisy = " ".join(f"{float(value) + lab.random.uniform(0, 0.06):.6f}"
                      for value in minutes((15, 0, 0), (30, 0, 0.97)).split())
     tests = [
         # The limit is reached in minute 45.
