@@ -5,7 +5,7 @@
  * makes one of them much larger than another, and so gives no forecast. A trend that begins 30
  * minutes before the limit is announced at least 15 minutes before it.
  *
- * packaging/prometheus/mailquorum.rules.yml has the same rule. */
+ * packaging/prometheus/mailquorum.rules.yml has this rule with the average rise as the trend. */
 #ifndef MQ_NODE_HEALTH_FORECAST_H
 #define MQ_NODE_HEALTH_FORECAST_H
 
