@@ -283,8 +283,9 @@ static json_t *survival_json(const Mq__Verdict *verdict)
         json_object_set_new(without_witness, loss->site,
                             json_boolean(loss->serves_without_witness));
     }
-    return json_pack("{s:o, s:i, s:o, s:o}", "text", json_text(verdict->survives), "any_nodes",
-                     verdict->survives_nodes < 0 ? 0 : (int)verdict->survives_nodes, "sites", sites,
+    int nodes = verdict->survives_nodes < 0 ? 0 : verdict->survives_nodes;
+    return json_pack("{s:o, s:o, s:o, s:o}", "text", json_text(verdict->survives), "any_nodes",
+                     verdict->n_sites > 0 ? json_integer(nodes) : json_null(), "sites", sites,
                      "sites_with_witness", without_witness);
 }
 

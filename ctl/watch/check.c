@@ -106,6 +106,9 @@ static void voters(const struct checkup *f, const struct view_shard *s, struct o
 
 static void site_loss(const struct checkup *f, struct outcome *o)
 {
+    if (f->v->verdict->n_sites == 0) {
+        outcome_note(o, CHECK_UNKNOWN, "", "it is not known yet how all nodes are");
+    }
     for (size_t i = 0; i < f->v->verdict->n_sites; i++) {
         const Mq__SiteLoss *loss = f->v->verdict->sites[i];
         outcome_note(o, check_that(loss->serves), loss->site,

@@ -119,9 +119,11 @@ void verdict_view_explain(struct verdict_view *v, const struct observation *o,
     sentence_init(&text, v->away, sizeof(v->away));
     explain_away(o, s, &text);
     sentence_init(&text, v->survives, sizeof(v->survives));
-    if (o->quorum) {
+    if (o->quorum && v->verdict.survival_known) {
         survival_judge_shard(o, s, &survival);
         survival_text(o, &survival, &text);
+    } else {
+        sentence_add(&text, "%s", v->verdict.survives);
     }
     v->explanation.leader = v->leader;
     v->explanation.away = v->away;

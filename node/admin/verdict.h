@@ -28,6 +28,7 @@ struct verdict_view {
 
 /* Judges the observation and the view that was built from it, and gives the view its verdict. */
 void verdict_view_fill(struct verdict_view *v, const struct observation *o, Mq__StatusView *view);
+/* After verdict_view_fill(). */
 void verdict_view_explain(struct verdict_view *v, const struct observation *o,
                           const struct observed_shard *s);
 /* Sets lag_course and eta_ms of a replica whose lag is known. */

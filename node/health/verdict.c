@@ -49,13 +49,18 @@ void verdict_judge(const struct observation *o, struct verdict *out_v)
     changes_judge(o, &out_v->findings);
     condition_judge(o, &out_v->findings);
     findings_sort(&out_v->findings);
-    survival_judge(o, &out_v->survival);
     sentence_init(&s, out_v->survives, sizeof(out_v->survives));
+    out_v->survival_known = false;
+    out_v->survival = (struct survival){.nodes = -1};
     if (o->quorum && findings_have(&out_v->findings, FINDING_STARTING)) {
         sentence_add(&s, "was opened just now: it is not known yet what it survives");
     } else if (o->quorum && findings_have(&out_v->findings, FINDING_NODE_UNHEARD)) {
         sentence_add(&s, "misses a node: it is not known yet what it survives");
-    } else if (o->quorum) {
+    } else {
+        out_v->survival_known = true;
+        survival_judge(o, &out_v->survival);
+    }
+    if (o->quorum && out_v->survival_known) {
         survival_text(o, &out_v->survival, &s);
     }
     out_v->cluster_severity = out_v->findings.severity;

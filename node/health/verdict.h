@@ -13,6 +13,7 @@ struct verdict {
     enum severity cluster_severity;        /* of the findings, without those about feeds */
     char headline[FINDING_TEXT_SIZE + 64]; /* "SITE_DOWN for 6m12s: ..." of the worst finding */
     char survives[FINDING_TEXT_SIZE];      /* from survival_text(); "" without a quorum */
+    bool survival_known;                   /* if not, `survives` says why, and no loss is safe */
     const char *next, *avoid;              /* into findings; "" = nothing */
     struct finding mail;
     bool mail_told;    /* the summary reports `mail` as a finding */

@@ -63,6 +63,9 @@ static inline void check_situations(const struct situation *situations, size_t n
         if (s->survives[0] != '\0' || !w.o.quorum) {
             CHECK_STR_EQ(v->survives, s->survives);
         }
+        for (unsigned k = 0; strstr(v->survives, "not known") != NULL && k < w.o.nodes_n; k++) {
+            CHECK(v->survival.site[k] != SITE_LOSS_SERVES && v->survival.nodes < 0);
+        }
         CHECK(s->severity <= SEVERITY_BLUE || v->next[0] != '\0' || !w.o.bootstrapped);
     }
 }
