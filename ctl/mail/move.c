@@ -353,6 +353,22 @@ static void show_age(const struct move *m, const char *store, uint64_t *oldest_m
     store_age_show(&m->ages, store, m->plan->s);
 }
 
+/* A failover orders nothing for a store without users, but its host may have accepted mail. */
+static void advise_queues(const struct move *m, struct screen *s)
+{
+    const struct store_sums *all = &m->ages.sums;
+    for (const struct store_sum *x = all->of; x < all->of + all->n; x++) {
+        const struct store_sum *first = all->of; /* a store has a row for each shard */
+        while (strcmp(first->store, x->store) != 0) {
+            first++;
+        }
+        if (x == first && strcmp(m->is_site ? x->site : x->store, m->plan->name) == 0 &&
+            store_sums_of(all, x->store).homes == 0) {
+            queue_takeover_advise(m->ages.feeds->status, x->store, s);
+        }
+    }
+}
+
 static void describe(struct move *m, struct screen *s)
 {
     char span[SPAN_TEXT_SIZE];
@@ -371,8 +387,8 @@ static void describe(struct move *m, struct screen *s)
     screen_set(s, "to", json_text_or_null(m->legs_n > 0 ? new_home(m) : NULL));
     screen_set(s, "messages_missing", json_count_or_null(!m->old || m->lacks > 0, m->lacks));
     m->plan->needless = m->users == 0;
-    if (m->plan->needless && m->kind == FAILOVER && m->ages.feeds->status != NULL) {
-        queue_takeover_advise(m->ages.feeds->status, m->plan->name, s);
+    if (m->kind == FAILOVER && m->named.size == 0 && m->ages.feeds->status != NULL) {
+        advise_queues(m, s);
     }
     if (m->plan->needless) {
         screen_summary(s,

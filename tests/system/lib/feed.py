@@ -13,6 +13,7 @@ class Feed(Process):
         """The store has the name of its site, and the mail host is called mail-SITE."""
         super().__init__(cluster.lab, f"mail-{site}")
         self.cluster, self.site, self.dovecot = cluster, site, dovecot
+        self.site_in_certificate = site
         self.copy_port, hints_port = self.lab.port(), self.lab.port()
         self.config_file = self.lab.dir / f"{self.name}.conf"
         self._certificate = cluster.dir / f"hosts/{self.name}.crt"
@@ -36,8 +37,8 @@ class Feed(Process):
     def issue_certificate(self):
         if not self._certificate.exists():
             run(self.lab.build / "bin/clusterctl", "cert", "issue", "host", self.name,
-                "--site", self.site, "--store", self.site, "--ca", self.cluster.dir / "ca",
-                "--out", self._certificate.parent)
+                "--site", self.site_in_certificate, "--store", self.site,
+                "--ca", self.cluster.dir / "ca", "--out", self._certificate.parent)
 
     def start(self):
         self.issue_certificate()

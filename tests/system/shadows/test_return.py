@@ -110,14 +110,16 @@ def test_nodes_that_start_after_the_fire_know_who_takes_over(sites, beijing, sha
 
 @pytest.mark.seconds(60)
 def test_the_queue_of_a_lost_spare_is_not_forgotten(sites, shanghai, cluster, ledger, full):
+    shanghai.feed.site_in_certificate = "pudong"  # so its site and its store differ in name
     outside = shadows.start(sites, ledger, full, ANNA, mode="manual")
     outside.gets_mail(LATER, at=shanghai, count=3)
     shanghai.burn()
     outside.opens()
     waits = eventually(lambda: cluster.findings()["MQ-SHADOW-WAITS"])
     assert "3 accepted messages wait" in waits["text"]
-    for advice in (waits["hint"], cluster.screen("failover shanghai --plan")):
-        assert "clusterctl queue takeover shanghai --plan" in advice
+    for advice in (waits["hint"], cluster.screen("failover shanghai --plan"),
+                   cluster.screen("failover pudong --plan")):
+        assert advice.count("clusterctl queue takeover shanghai --plan") == 1
     cluster.change("queue takeover shanghai", confirm="shanghai")
     eventually(outside.lost, equals=[])
     eventually(lambda: "MQ-SHADOW-WAITS" not in cluster.findings())
