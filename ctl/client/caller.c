@@ -371,13 +371,22 @@ static int dial_addresses(const struct addresses *all, uint64_t until_ms, const 
     return fd;
 }
 
+static const char *socket_failure(int error)
+{
+    return error == ENOENT || error == ECONNREFUSED
+               ? "no node listens there. What to do: systemctl status mailquorumd, or run this "
+                 "command on another data node"
+           : error == EACCES ? "this account may not use the socket. What to do: become root"
+                             : strerror(error);
+}
+
 static int dial_target(const struct target *t, uint64_t until_ms, const char **out_why)
 {
     if (t->path[0] != '\0') {
         struct sockaddr_un un = {.sun_family = AF_UNIX};
         snprintf(un.sun_path, sizeof(un.sun_path), "%s", t->path);
         int fd = dial(AF_UNIX, (const struct sockaddr *)&un, sizeof(un), until_ms);
-        *out_why = fd < 0 ? strerror(errno) : NULL;
+        *out_why = fd < 0 ? socket_failure(errno) : NULL;
         return fd;
     }
     struct addresses all = {.n = 0};

@@ -137,6 +137,12 @@ def test_a_missing_configuration_is_named_in_each_format(lab):
 
 
 @pytest.mark.seconds(1)
+def test_a_missing_socket_gets_advice(lab):
+    said = clusterctl(f"--node unix:{lab.dir}/none status", code=None).stderr
+    assert "systemctl status mailquorumd" in said
+
+
+@pytest.mark.seconds(1)
 def test_shells_complete_nouns_verbs_flags_and_choices():
     assert "mailbox" in bash_offers("mailb")
     assert "changes" in bash_offers("mailbox ch")
