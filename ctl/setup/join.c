@@ -553,6 +553,12 @@ static void show(const struct join *j)
                     "next: let the other machines join. Then, as root on a data node: "
                     "clusterctl status");
     }
+    if (!j->installed && j->file->user_rules[0] != '\0') {
+        screen_note(s,
+                    "This host is a spare. Before its feed starts: clusterctl config set "
+                    "users.shard '%s'",
+                    j->file->user_rules);
+    }
     screen_set(s, "directory", json_text(j->dir));
 }
 

@@ -205,6 +205,7 @@ static void each_of_three_machines_gets_its_own_keys_and_no_others(void)
     CHECK_EQ(run(MACHINES " --witness wit1.test --spare --out %/m"), EXIT_HEALTHY);
     CHECK(file_has("m/topology.ini", "address = wit1.test:7410\n"));
     CHECK_EQ(run("clusterctl join %/m/mx2.join --out %/mx2"), EXIT_HEALTHY);
+    CHECK(strstr(said, "This host is a spare") != NULL);
     CHECK(file_has("mx2/mailfeed.conf", "hosts = sh=mx2.test@10.0.0.2\nhosts = bj=mx1.test@10"));
     CHECK(exists("mx2/log.key") && exists("mx2/host.key") && exists("mx2/console.key"));
     CHECK(!exists("mx2/operator.key") && !exists("mx2/ca.key"));
