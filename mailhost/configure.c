@@ -439,13 +439,13 @@ enum status configure_ask(const char *question, struct error *e)
 {
     char answer[8] = "";
     if (!isatty(STDIN_FILENO)) {
-        return error_set(e, STATUS_CANCELED, "nothing has changed. To do this, add --yes");
+        return error_set(e, STATUS_CANCELED, "this step was not done. To do it, add --yes");
     }
     printf("%s [y/N] ", question);
     fflush(stdout);
     bool yes = fgets(answer, sizeof(answer), stdin) != NULL &&
                (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
-    return yes ? OK : error_set(e, STATUS_CANCELED, "nothing has changed");
+    return yes ? OK : error_set(e, STATUS_CANCELED, "this step was not done");
 }
 
 static enum status agree(const struct configure *c, enum configure_mode mode, struct error *e)
