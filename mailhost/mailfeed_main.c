@@ -2,6 +2,7 @@
  * says. Exit codes: 0 done; 1 when --once, configure or erase has failed; 64 usage; 78
  * configuration. */
 #include <errno.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,6 +129,8 @@ static int run(const struct feed_config *config, struct tls_context *tls, bool o
     }
     /* The trial, two probes and name lookups may all wait for a dead site. A sync must not. */
     setenv("UV_THREADPOOL_SIZE", config->shadow != SHADOWS_OFF ? "24" : "8", 0);
+    /* With an arena for each of these threads, each one would keep its largest burst. */
+    (void)mallopt(M_ARENA_MAX, 1);
     int code = EXIT_CONFIG;
     if (feed_start(f, loop, config, tls, once, &e) != OK) {
         fprintf(stderr, "mailfeed: %s\n", e.text);

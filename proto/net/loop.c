@@ -3,10 +3,13 @@
  * fail, for lack of descriptors or threads. */
 #include "proto/net/loop.h"
 
+#include <malloc.h>
 #include <signal.h>
 #include <string.h>
 
 #include "base/clock.h"
+
+#define TRIM_MS 60000u
 
 static const int signal_numbers[3] = {SIGTERM, SIGINT, SIGHUP};
 
@@ -64,6 +67,11 @@ static void on_tick(uv_timer_t *timer)
     struct loop *l = timer->data;
     refresh(l);
     l->ops->tick(l->arg, l->now_ms);
+    /* glibc keeps freed memory, so a daemon would stay as large as its worst minute. */
+    if (l->now_ms - l->trimmed_ms >= TRIM_MS) {
+        l->trimmed_ms = l->now_ms;
+        (void)malloc_trim(0);
+    }
 }
 
 static void on_wake(uv_async_t *async)

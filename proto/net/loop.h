@@ -36,6 +36,7 @@ struct loop {
     unsigned connections_n;
     uint64_t now_ms; /* at the beginning of the turn, refreshed by each callback group */
     uint64_t due_armed_ms;
+    uint64_t trimmed_ms;
     unsigned handshake_steps; /* since the last flush, of connections that others made */
     struct {
         uint64_t since_ns; /* the first client of this turn was read; 0: none yet */
