@@ -199,7 +199,11 @@ static void on_listed(struct user_record *r, enum status status)
  * subscription. */
 void prune_moved(struct prune *p)
 {
-    *p->kept_total += p->dsync->end == DSYNC_OK ? p->uids.n : 0;
+    uint64_t kept = 0; /* while the record lags, it names messages that have gone already */
+    if (p->dsync->end == DSYNC_OK && p->dsync->state.size == sizeof(kept)) {
+        memcpy(&kept, p->dsync->state.data, sizeof(kept));
+    }
+    *p->kept_total += kept;
     if (p->dsync->end != DSYNC_OK) {
         p->end = MAIL_END_NOT_KEPT;
         snprintf(p->why, sizeof(p->why), "%s", p->dsync->why);

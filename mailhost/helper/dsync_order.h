@@ -45,7 +45,7 @@ enum dsync_task {
     DSYNC_REPLACE_DAMAGED,
     DSYNC_SWAP,
     DSYNC_SALVAGE,
-    DSYNC_PRUNE,        /* the messages go to the kept mail (kept.h) */
+    DSYNC_PRUNE,        /* the messages go to the kept mail (kept.h); a uint64_t counts them */
     DSYNC_PRUNE_FOLDER, /* the same, and then the mailbox goes if it is empty */
     /* No runs (undelete.h): */
     DSYNC_UNDELETE_LEND, /* the text of DSYNC_OK is a struct dsync_mailbox */

@@ -34,6 +34,7 @@ struct worker {
     struct reading reading;
     struct uid_set uids;
     struct stamps stamps;
+    uint64_t kept;
     uint64_t resolved[RESOLVED_MAX]; /* hashes of names that Dovecot resolves to themselves */
 };
 
@@ -346,7 +347,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
             return find_received(w, &o->mailbox, text);
         case DSYNC_PRUNE:
         case DSYNC_PRUNE_FOLDER:
-            return kept_prune(s, o, text);
+            return kept_prune(s, o, text, &w->kept);
         case DSYNC_UNDELETE_LEND:
             return undelete_lend(s, o, &o->mailbox);
         case DSYNC_UNDELETE_KEEP:
@@ -401,6 +402,8 @@ static void work(struct worker *w)
         say(w, DSYNC_OK, order.text, strlen(order.text), -1);
     } else if (order.o.task == DSYNC_READ) {
         say(w, DSYNC_OK, (const char *)&w->reading, sizeof(w->reading), -1);
+    } else if (order.o.task == DSYNC_PRUNE || order.o.task == DSYNC_PRUNE_FOLDER) {
+        say(w, DSYNC_OK, (const char *)&w->kept, sizeof(w->kept), -1);
     } else if (order.o.task != DSYNC_COPY && order.o.task != DSYNC_REFILL) {
         const char *state = order.o.task == DSYNC_HOME ? doveadm_server_value(s) : NULL;
         say(w, DSYNC_OK, state,

@@ -137,8 +137,17 @@ static bool make_folder(struct doveadm_server *s, int user, const char *folder)
                                s->config->kept_directory);
 }
 
+static void count_values(void *arg, const char *data, size_t size)
+{
+    uint64_t *n = arg;
+    for (size_t i = 0; i < size; i++) {
+        *n += data[i] == '\t';
+    }
+}
+
+/* found: may be NULL. A move succeeds without a word if its messages have gone before. */
 static bool keep(struct doveadm_server *s, const struct dsync_mailbox *m, const char *suffix,
-                 const char *uids)
+                 const char *uids, uint64_t *found)
 {
     char guid[UUID_TEXT_SIZE], folder[sizeof(KEPT_PREFIX KEPT_REPLACED) + UUID_TEXT_SIZE];
     int user = -1;
@@ -150,13 +159,18 @@ static bool keep(struct doveadm_server *s, const struct dsync_mailbox *m, const 
     bool ready = note_name(s, user, guid, m) && make_folder(s, user, folder);
     close(user);
     return ready &&
+           (found == NULL ||
+            doveadm_server_stream(s, WORDS("fetch", "uid", "mailbox-guid", guid, "uid", uids),
+                                  count_values, found)) &&
            doveadm_server_run(s, WORDS("move", "--", folder, "mailbox-guid", guid, "uid", uids));
 }
 
-bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
+bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
+                uint64_t *out_kept)
 {
     struct folder_name name = {""};
-    if (uids[0] != '\0' && !keep(s, &o->mailbox, "", uids)) {
+    *out_kept = 0;
+    if (uids[0] != '\0' && !keep(s, &o->mailbox, "", uids, out_kept)) {
         return false;
     }
     if (o->task == DSYNC_PRUNE_FOLDER && !work_folder_find(s, &o->mailbox.guid, &name)) {
@@ -177,7 +191,7 @@ bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const c
     char guid[UUID_TEXT_SIZE];
     uint64_t dropped = 0;
     const char *value, *suffix = o->task == DSYNC_REPLACE_DAMAGED ? KEPT_DAMAGED : KEPT_REPLACED;
-    bool done = uids[0] == '\0' || keep(s, m, suffix, uids);
+    bool done = uids[0] == '\0' || keep(s, m, suffix, uids, NULL);
     uuid_format(&m->guid, guid);
     while (!done) { /* each round removes some messages, or fails */
         memset(&some, 0, sizeof(some));
@@ -190,7 +204,7 @@ bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const c
         }
         done = some.n < READER_MESSAGES_MAX;
         if (some.n > 0 && !(reader_drop_unreadable(s, &m->guid, some.text, &dropped) &&
-                            keep(s, m, suffix, some.text))) {
+                            keep(s, m, suffix, some.text, NULL))) {
             return false;
         }
     }

@@ -31,8 +31,10 @@
 
 /* Makes the directories of s->user. out_directory: the first of them, open; may be NULL. */
 bool kept_prepare(struct doveadm_server *s, int *out_directory);
-/* DSYNC_PRUNE and DSYNC_PRUNE_FOLDER. The name of o->mailbox is as the record has it. */
-bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
+/* DSYNC_PRUNE and DSYNC_PRUNE_FOLDER. The name of o->mailbox is as the record has it.
+ * out_kept: how many of these messages the mailbox still had. */
+bool kept_prune(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
+                uint64_t *out_kept);
 /* Keeps messages that a repair has replaced. It destroys those that Dovecot cannot read, because
  * Dovecot cannot keep them either. The mailbox is `source`, with its name on this host. */
 bool kept_replace(struct doveadm_server *s, const struct dsync_order *o, const char *uids);
