@@ -65,10 +65,13 @@ def test_a_run_without_a_state_copies_flags_although_the_totals_are_equal(home, 
     def modseq(dovecot):
         return dovecot.number(ANNA, "highestmodseq", "Few")
 
-    # The copy counts each message that it gets, and the home each command. Flags close the gap.
+    # The copy of 2.3 counts each message that it gets, and the home each command. The copy of 2.4
+    # needs two changes to get ahead. Flags close the gap.
     home.adm(f"mailbox create -u {ANNA} Few")
     home.adm(f"copy -u {ANNA} Few mailbox INBOX uid 1:10")
     join()
+    for verb in ("add", "remove"):
+        copy.adm(f"flags {verb} -u {ANNA} Urgent mailbox Few uid 2")
     flags = itertools.cycle([r"\Seen", r"\Answered", r"\Flagged", r"\Draft"])
     for _ in range(modseq(copy) - modseq(home)):
         home.adm(f"flags replace -u {ANNA} '{next(flags)}' mailbox Few uid 1")
