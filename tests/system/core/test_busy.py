@@ -143,6 +143,8 @@ def a_node_without_its_shards_catches_up(members, cluster, full):
     shutil.rmtree(victim.dir / "data/shards")
     earlier, began = snapshots(), time.monotonic()  # a slow follower has needed the earlier ones
     victim.start()
+    # For a moment the leader still shows what the node said before the kill. So ask the node.
+    eventually(lambda: victim.ctl(f"dict get filled {7:032} --user anna --local"), seconds=50)
     eventually(lambda: members.is_whole() and cluster.ctl("lag --max 1s"), seconds=50)
     took, needed = time.monotonic() - began, snapshots() - earlier
     assert ledger.is_running(), "The load has ended before the node has caught up."
