@@ -223,8 +223,8 @@ def test_no_mail_is_lost_and_all_heals_by_itself(sites, cluster, lab, ledger, fu
         eventually(lambda: ledger.lost(site), equals=[], seconds=700)
     eventually(lambda: sites.differences(*USERS), equals=[], seconds=700)
     eventually(lambda: (sites.stage(), strays()), equals=("armed", []), seconds=200)
-    # The blue note of an election or a stall stays for a minute.
-    eventually(lambda: cluster.severity() in ("ok", "ok" if full else "blue"), seconds=200)
+    # After many faults the blue DURABILITY stays for ten minutes (DURABILITY_QUIET_MS_MAX).
+    eventually(lambda: cluster.severity() in ("ok", "ok" if full else "blue"), seconds=700)
     assert ledger.reused_numbers() == []
     # A server that is killed before its 250 gets the message again, so SMTP allows these.
     print(f"{count + 1} faults, {len(accepted)} accepted, 0 lost. Twice in a mailbox: "
