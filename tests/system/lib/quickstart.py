@@ -25,6 +25,8 @@ DOCKERFILE = """FROM mailquorum-base:{release}
 ENV DEBIAN_FRONTEND=noninteractive
 RUN apt-get update -qq && apt-get install -y --no-install-recommends systemd-sysv dbus \\
     openssh-server openssh-client ca-certificates {more} && rm -r /var/lib/apt/lists/*
+# Unlike our base image, a server keeps the documents and examples of its packages.
+RUN sed -i '/share.doc/d' /etc/dpkg/dpkg.cfg.d/99mmdebstrap
 """
 LMTP_FOR_POSTFIX = """
 service lmtp {
