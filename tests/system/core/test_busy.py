@@ -132,6 +132,9 @@ def a_node_without_its_shards_catches_up(members, cluster, full):
         return sum(node.log().count("event=snapshot.serving shard=1 ")
                    for node in cluster.nodes.values())
 
+    def installs():
+        return victim.log().count("event=shard.installed shard=1 ")
+
     victim, seconds = follower(members), 60 if full else 3600
     ledger = Load(cluster, "ledger",
                   f"--users anna --seconds {seconds} --rate 1000 --workers 64 --links 6")
@@ -142,9 +145,11 @@ def a_node_without_its_shards_catches_up(members, cluster, full):
     victim.kill()
     shutil.rmtree(victim.dir / "data/shards")
     earlier, began = snapshots(), time.monotonic()  # a slow follower has needed the earlier ones
+    installed = installs()
     victim.start()
-    # For a moment the leader still shows what the node said before the kill. So ask the node.
-    eventually(lambda: victim.ctl(f"dict get filled {7:032} --user anna --local"), seconds=50)
+    # For up to a second the others show what the node said before the kill. And until it has opened
+    # the shard, it forwards even a local read. So only its log shows that the repair has happened.
+    eventually(lambda: installs() > installed, seconds=50)
     eventually(lambda: members.is_whole() and cluster.ctl("lag --max 1s"), seconds=50)
     took, needed = time.monotonic() - began, snapshots() - earlier
     assert ledger.is_running(), "The load has ended before the node has caught up."
