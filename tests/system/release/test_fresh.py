@@ -3,6 +3,7 @@
 It needs Docker. At the small size the seed draws Debian 12 or 13, and the tests are the quick ones.
 """
 import re
+from pathlib import Path
 
 import pytest
 
@@ -16,8 +17,9 @@ pytest_generate_tests = debian_releases
 
 @pytest.fixture
 def debian(lab, run, image_tag, release):
+    loops = [f"--device={path}" for path in Path("/dev").glob("loop*")]  # core/disks mounts images
     # Volumes, because programs start several times more slowly from fuse-overlayfs.
-    debian = Fresh(lab, run, release, *"""-v /usr -v /var -v /src -v /tmp --shm-size 1g
+    debian = Fresh(lab, run, release, *loops, *"""-v /usr -v /var -v /src -v /tmp --shm-size 1g
         --cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_PTRACE --cgroupns private
         --security-opt seccomp=unconfined --security-opt apparmor=unconfined
         --security-opt systempaths=unconfined -e MQ_SEED""".split())
