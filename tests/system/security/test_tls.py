@@ -49,7 +49,7 @@ WRONG_CLIENTS = [
     ("good", f"-alpn {ALPN} -tls1_2", OLD_TLS),
     ("good", f"-alpn {ALPN} -tls1_1 -cipher DEFAULT@SECLEVEL=0", OLD_TLS),
     ("good", f"-alpn {ALPN} -tls1 -cipher DEFAULT@SECLEVEL=0", OLD_TLS),
-    ("good", f"-alpn {ALPN} -ciphersuites TLS_AES_128_CCM_8_SHA256", "no shared cipher"),
+    ("good", f"-alpn {ALPN} -ciphersuites TLS_AES_128_CCM_SHA256", "no shared cipher"),
     ("good", f"-alpn {ALPN} -groups P-521", "no suitable key share|no suitable groups"),
     ("good", "-alpn h2", "no application protocol"),
     ("good", "", "names no protocol")]
@@ -207,8 +207,8 @@ def tls_is_talked_into_nothing(port, lab):
         options=f"-alpn {ALPN} -sess_in {session} -early_data {lab.dir}/early"))
 
     # If a read of its input begins with R, s_client renegotiates. With K, it changes its keys.
-    eventually(lambda: re.search("RENEGOTIATING\n.*error", port.client(typed=b"R\n")))
-    with subprocess.Popen(["yes", "K"], stdout=subprocess.PIPE) as keys:
+    eventually(lambda: re.search("RENEGOTIATING\n(ERROR\n)?.*error", port.client(typed=b"R\n")))
+    with subprocess.Popen(r"exec tr '\0' K </dev/zero", shell=True, stdout=subprocess.PIPE) as keys:
         port.refuses("changes its keys again and again", lambda: port.client(stdin=keys.stdout))
     port.client(typed=b"K\n" * 300)
     port.serves()
