@@ -43,11 +43,11 @@ class Store(Dovecot):
 
     def import_big_mailbox(self, user):
         """Makes Big/INBOX with 2,500 messages, and flags them all by one command."""
-        mbox = self.make_directory(self.dir / "import") / "mbox"
+        mbox = self.make_directory(self.dir / "import") / "inbox"
         mbox.write_text("".join(f"From x@y.org Mon Jan  1 00:00:00 2024\nSubject: {n}\n\nb\n\n"
                                 for n in range(2500)))
         mbox.chmod(0o666)
-        self.adm(f"import -u {user} mbox:{mbox.parent}:INBOX={mbox}:INDEX=MEMORY Big all")
+        self.adm(f"import -u {user} mbox:{mbox.parent} Big all")
         self.adm(rf"flags add -u {user} '\Flagged' mailbox Big/INBOX all")
         assert self.number(user, "messages", "Big/INBOX") == 2500
 
