@@ -57,7 +57,14 @@ def usual_seconds(item):
     return of_size(*mark.args, **mark.kwargs) if mark else of_size()
 
 
+def has_dovecot_24():
+    """Debian 13 has no package of Dovecot 2.3. A machine without any Dovecot leaves nothing out."""
+    return subprocess.getoutput("/usr/sbin/dovecot --version").startswith("2.4")
+
+
 def is_left_out(item, named_files):
+    if item.get_closest_marker("dovecot23") and has_dovecot_24():
+        return True
     if item.config.getoption("full"):
         return False
     if item.get_closest_marker("full_only"):
@@ -112,6 +119,8 @@ def pytest_runtest_logreport(report):
 
 
 def pytest_terminal_summary(terminalreporter, exitstatus):
+    if has_dovecot_24():
+        terminalreporter.line("No test of Dovecot 2.3 has run here. Run them on Debian 12.")
     if exitstatus == pytest.ExitCode.TESTS_FAILED:
         terminalreporter.line(f"MQ_SEED={os.environ['MQ_SEED']} repeats the choices of this run.")
 

@@ -111,9 +111,8 @@ def test_a_dovecot_that_does_not_read_the_file_gets_the_line_to_add(beijing, dov
     assert "The file works" in beijing.feed.configure("--yes")
 
 
+@pytest.mark.dovecot23
 def test_a_file_that_dovecot_2_3_reads_too_early_is_taken_back(beijing, dovecot):
-    if "2.3" not in versions():
-        pytest.skip("Dovecot 2.4 adds to the list of plugins in any order")
     dovecot.version = "2.3"
     dovecot.start(ANNA)
     with dovecot.config_file.open("a") as config:
@@ -123,9 +122,9 @@ def test_a_file_that_dovecot_2_3_reads_too_early_is_taken_back(beijing, dovecot)
     assert files(dovecot) == before
 
 
+@pytest.mark.root
+@pytest.mark.dovecot23
 def test_dovecot_2_4_starts_beside_the_file_of_2_3(beijing, dovecot):
-    if len(versions()) < 2:
-        pytest.skip("this needs both versions")
     dovecot.version = "2.3"
     dovecot.start(ANNA)
     beijing.feed.configure("--yes")

@@ -15,7 +15,7 @@ import pytest
 
 from lib import debian13
 from lib.cluster import THREE_NODES
-from lib.dovecot import OWNER, versions
+from lib.dovecot import OWNER
 from lib.lab import Process, run
 from lib.wait import eventually
 
@@ -171,8 +171,6 @@ def follow_guide(number, host=""):
 
 @pytest.fixture
 def hosts(lab, monkeypatch):
-    if versions()[0] != "2.3":
-        pytest.skip("only Dovecot 2.3 has the replicator")
     (lab.dir / "bin").mkdir()
     for name, text in SCRIPTS.items():
         script = lab.dir / "bin" / name
@@ -183,6 +181,7 @@ def hosts(lab, monkeypatch):
 
 
 @pytest.mark.root
+@pytest.mark.dovecot23
 @pytest.mark.seconds(90)
 def test_the_guide_leads_from_the_replicator_to_dovecot_2_4(hosts, cluster, lab, request):
     mx1, mx2 = hosts

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from lib.dovecot import OWNER, passwd_file, versions
+from lib.dovecot import OWNER, passwd_file
 from lib.lab import run
 from lib.real_site import ANNA, RealSite, with_own_files
 from lib.wait import eventually
@@ -34,11 +34,6 @@ def site(request, cluster):
         if site.feed.is_running():
             site.feed.stop()
         assert site.changes() == [], "The store has changed while the feed ran."
-
-
-def needs_dovecot_23():
-    if "2.3" not in versions():
-        pytest.skip("this machine has no Dovecot 2.3")
 
 
 def plugins(site, *names):
@@ -171,8 +166,8 @@ def test_an_mdbox_may_be_compressed_on_two_volumes_and_not_purged(site):
 
 @full_only
 @only_own
+@pytest.mark.dovecot23
 def test_encrypted_mail_is_recorded_without_its_private_key(site):
-    needs_dovecot_23()
     private = run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout").stdout
     public = site.lab.dir / "public.pem"
     public.write_text(run("openssl", "pkey", "-pubout", input=private).stdout)
@@ -286,8 +281,8 @@ def test_a_second_personal_namespace_is_recorded(site):
 
 @full_only
 @only_own
+@pytest.mark.dovecot23
 def test_status_names_an_unlisted_namespace_with_mail_of_its_own(site):
-    needs_dovecot_23()
     hidden = block("namespace hidden", "prefix = Hidden/", "separator = /", "list = no",
                    "location = maildir:~/hidden")
     site.start(hidden, block("namespace compat", "prefix = INBOX/", "separator = /", "list = no",

@@ -14,7 +14,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from lib.dovecot import Dovecot, versions
+from lib.dovecot import Dovecot
 from lib.lab import run
 from lib.measure import change_flags, clients_change_flags, copy_delays, processor_ms
 from lib.wait import eventually
@@ -22,7 +22,8 @@ from lib.wait import eventually
 USERS = [f"u{n}@beijing.test" for n in range(400)]
 ROUNDS = 5
 FLOOD = 100  # deliveries a second, which is more than either pair can copy
-pytestmark = [pytest.mark.full_only, pytest.mark.root, pytest.mark.seconds(600)]
+pytestmark = [pytest.mark.full_only, pytest.mark.root, pytest.mark.dovecot23,
+              pytest.mark.seconds(600)]
 
 
 def make_replicators(lab, link):
@@ -70,8 +71,6 @@ plugin {{
 @pytest.fixture
 def pairs(sites, beijing, shanghai, lab, link, round_trip_ms):
     """Gives ours and theirs. Both have copied all users once."""
-    if versions()[0] != "2.3":
-        pytest.skip("only Dovecot 2.3 has the replicator")
     one, other = make_replicators(lab, link)
     for dovecot in (one, beijing.dovecot):
         for user, folder in itertools.product(USERS, ("", ".Read")):
