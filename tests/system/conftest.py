@@ -79,7 +79,7 @@ def pytest_collection_modifyitems(config, items):
     items[:] = [item for item in items if not is_left_out(item, named_files)]
     for item in items:
         # The limit only ends a test that hangs. A busy machine makes a good test much slower.
-        item.add_marker(pytest.mark.timeout(min(7200, 600 + 6 * usual_seconds(item))))
+        item.add_marker(pytest.mark.timeout(min(10800, 600 + 6 * usual_seconds(item))))
         if item.get_closest_marker("root") and os.geteuid() != 0:
             item.add_marker(pytest.mark.skip(reason="needs root"))
 

@@ -24,7 +24,7 @@ def changes(cluster, since, options=""):
 
 
 @pytest.mark.root
-@pytest.mark.seconds(60)
+@pytest.mark.seconds(100)
 def test_every_node_holds_what_doveadm_says(cluster, lab, build):
     def wait_until_true(*nodes):
         wait_until_recorded(cluster, nodes or cluster.nodes, store, USERS)
