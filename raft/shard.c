@@ -390,9 +390,23 @@ static bool holds_too_much(const struct shard *s, const struct engine_message *m
     return m->kind == MESSAGE_APPEND && m->append.n > 0 && shard_holds_too_much(s, 0, s->stored);
 }
 
+/* A new leader serves no reads until its barrier is committed. For that a follower needs the
+ * barrier, and the uncommitted entries of earlier terms before it. */
+static bool reads_wait_for(const struct engine_message *m)
+{
+    for (uint32_t i = 0; i < m->append.n; i++) {
+        const struct engine_entry *e = &m->append.entries[i];
+        if (m->append.prev_index + i >= m->append.commit &&
+            (e->type == ENTRY_BARRIER || e->term < m->term)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Is there room for a message? When the disk is nearly full, a follower drops entries instead of
- * failing in the middle. It still accepts heartbeats, and the barrier of a new leader, without
- * which that serves no reads.
+ * failing in the middle. It still accepts heartbeats, barriers, and each message that reads wait
+ * for.
  *
  * If the shard's own entries fill the log, it accepts more: only by going on can it take a
  * checkpoint and cut. A shard without its state can't do that, and accepts none. */
@@ -408,7 +422,7 @@ static bool room_for(struct shard *s, const struct engine_message *m)
         bool barrier = m->append.entries[i].type == ENTRY_BARRIER;
         bytes += barrier ? 0 : (b == NULL ? 0 : b->size) + 64;
     }
-    if (bytes == 0 || log_has_room(s->host->log, bytes) ||
+    if (bytes == 0 || log_has_room(s->host->log, bytes) || reads_wait_for(m) ||
         (!s->lost && log_wants_checkpoint(s->host->log, s->o.shard, 0))) {
         return true;
     }

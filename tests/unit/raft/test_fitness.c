@@ -2,6 +2,7 @@
  * work; the clock is the test's. */
 #include "raft/rules/fitness.h"
 
+#include "raft/log_internal.h"
 #include "tests/unit/raft/host_world.h"
 
 #define ELECTION_MS 500
@@ -98,6 +99,78 @@ static void a_leader_without_space_hands_over_and_gets_the_lead_back_later(void)
     write_some(3);
     check_equal();
     preferred = 0;
+    end();
+}
+
+static void fill_disk(uint32_t id)
+{
+    nodes[id].host->log->options.reserve_bytes = UINT64_MAX / 2;
+}
+
+/* Does not wait: the write may never be committed. */
+static void submit_on(uint32_t id, struct shard_submit *r)
+{
+    static uint8_t command[100] = {9};
+    *r = (struct shard_submit){
+        .command = {command, sizeof(command)}, .deadline_ms = now_ms + 20, .done = on_submit};
+    shard_submit(shard_on(id), r);
+}
+
+static void check_reads(uint32_t id)
+{
+    struct shard_read r = {.deadline_ms = now_ms + ELECTION_MS, .done = on_read};
+    answered = 0;
+    shard_read(shard_on(id), &r);
+    run(ELECTION_MS + 100);
+    CHECK_EQ(answered, 1);
+    CHECK_STR_EQ(status_name(r.status), "OK");
+}
+
+static void a_new_leader_reads_although_full_followers_lack_its_last_entries(void)
+{
+    static struct shard_submit writes[200]; /* more entries than one message takes */
+    begin();
+    write_some(5);
+    uint32_t id = wait_leader(), full = id % NODES + 1;
+    stop(full % NODES + 1);
+    fill_disk(full);
+    uint64_t last = engine_last_index(shard_on(full)->engine);
+    for (size_t i = 0; i < sizeof(writes) / sizeof(writes[0]); i++) {
+        submit_on(id, &writes[i]);
+        step();
+    }
+    run(100);
+    CHECK_EQ(engine_last_index(shard_on(full)->engine), last);
+    stop(id);
+    start(id);
+    CHECK_EQ(wait_leader(), id);
+    check_reads(id);
+    end();
+}
+
+static void a_new_leader_reads_although_a_write_travels_with_its_barrier(void)
+{
+    struct shard_submit write;
+    begin();
+    write_some(5);
+    uint32_t old = wait_leader(), id = old % NODES + 1;
+    stop(id % NODES + 1);
+    fill_disk(old);
+    starved = old; /* the first message with the barrier gets lost */
+    CHECK_EQ(shard_transfer(shard_on(old), id), OK);
+    run(50);
+    CHECK_EQ(leader(), id);
+    submit_on(id, &write);
+    run(50);
+    starved = 0;
+    check_reads(id);
+
+    /* The follower accepts no later write. */
+    uint64_t last = engine_last_index(shard_on(old)->engine);
+    submit_on(id, &write);
+    run(ELECTION_MS);
+    CHECK_EQ(engine_last_index(shard_on(old)->engine), last);
+    check_reads(id);
     end();
 }
 
@@ -198,6 +271,8 @@ CHECK_MAIN
 {
     RUN(a_leader_with_a_thread_that_stops_is_replaced);
     RUN(a_leader_without_space_hands_over_and_gets_the_lead_back_later);
+    RUN(a_new_leader_reads_although_full_followers_lack_its_last_entries);
+    RUN(a_new_leader_reads_although_a_write_travels_with_its_barrier);
     RUN(when_no_disk_answers_the_leader_stays);
     RUN(a_follower_whose_disk_hangs_asks_for_no_votes);
     RUN(the_quiet_time_after_a_hindrance_doubles);
