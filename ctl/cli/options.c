@@ -16,7 +16,7 @@ const struct option_row option_rows[] = {
     ROW("config", 0, true, OPTION_TEXT, config, "FILE",
         "configuration file (default /etc/mailquorum/clusterctl.conf)"),
     ROW("local", 0, true, OPTION_YES, local, NULL,
-        "show what the answering node itself has, without asking the others"),
+        "show what the answering node itself has; a node without the shard asks another"),
     ROW("plan", 0, true, OPTION_YES, plan, NULL, "show what would happen, and change nothing"),
     ROW("apply", 0, true, OPTION_TEXT, apply, "HASH", "carry out the plan with this hash"),
     ROW("confirm", 0, true, OPTION_TEXT, confirm, "NAME",
