@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -67,25 +68,50 @@ static int lock_uidlist(int control)
     }
 }
 
-static bool move_under_lock(const int fds[DIRECTORIES])
+static bool remove_uidlist(const int fds[DIRECTORIES])
 {
-    int from = fds[STAGED_CONTROL], to = fds[INBOX_CONTROL];
-    int lock = lock_uidlist(to);
-    if (lock < 0) {
+    return unlinkat(fds[INBOX_CONTROL], UIDLIST, 0) == 0 || errno == ENOENT;
+}
+
+/* The list has only its first line, and that names 1 as the next UID. */
+static bool has_given_no_uid(int control)
+{
+    char text[256] = "";
+    int fd = openat(control, UIDLIST, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0) {
         return false;
     }
-    bool moved = renameat(fds[STAGED], "cur", fds[INBOX], "cur") == 0;
+    ssize_t n = read(fd, text, sizeof(text) - 1);
+    close(fd);
+    errno = n < 0 ? errno : ENOTEMPTY;
+    return n > 0 && strchr(text, '\n') == &text[n - 1] && strstr(text, " N1 ") != NULL;
+}
+
+static bool move_messages(const int fds[DIRECTORIES])
+{
+    int from = fds[STAGED_CONTROL], to = fds[INBOX_CONTROL];
+    bool moved = has_given_no_uid(to) && renameat(fds[STAGED], "cur", fds[INBOX], "cur") == 0;
     if (moved && renameat(from, UIDLIST, to, UIDLIST) != 0) {
         renameat(fds[INBOX], "cur", fds[STAGED], "cur"); /* Dovecot makes an empty one again */
         moved = false;
     }
-    moved = moved && (renameat(from, KEYWORDS, to, KEYWORDS) == 0 || errno == ENOENT);
-    close(lock);
-    unlinkat(to, UIDLIST ".lock", 0);
-    return moved && fsync(fds[INBOX]) == 0 && fsync(to) == 0;
+    return moved && (renameat(from, KEYWORDS, to, KEYWORDS) == 0 || errno == ENOENT);
 }
 
-bool maildir_replace(const struct maildir *inbox, const struct maildir *staged)
+static bool under_lock(const int fds[DIRECTORIES], bool (*change)(const int fds[DIRECTORIES]))
+{
+    int lock = lock_uidlist(fds[INBOX_CONTROL]);
+    if (lock < 0) {
+        return false;
+    }
+    bool changed = change(fds);
+    close(lock);
+    unlinkat(fds[INBOX_CONTROL], UIDLIST ".lock", 0);
+    return changed && fsync(fds[INBOX]) == 0 && fsync(fds[INBOX_CONTROL]) == 0;
+}
+
+static bool change_inbox(const struct maildir *inbox, const struct maildir *staged,
+                         bool (*change)(const int fds[DIRECTORIES]))
 {
     int fds[DIRECTORIES] = {[INBOX] = open(inbox->path, DIRECTORY),
                             [INBOX_CONTROL] = open(inbox->control, DIRECTORY),
@@ -93,11 +119,21 @@ bool maildir_replace(const struct maildir *inbox, const struct maildir *staged)
                             [STAGED_CONTROL] = open(staged->control, DIRECTORY | O_NOFOLLOW)};
     fds[STAGED_NEW] = openat(fds[STAGED], "new", DIRECTORY | O_NOFOLLOW);
     fds[STAGED_CUR] = openat(fds[STAGED], "cur", DIRECTORY | O_NOFOLLOW);
-    bool replaced = have_one_owner(fds) && gather_in_cur(fds) && move_under_lock(fds);
+    bool changed = have_one_owner(fds) && gather_in_cur(fds) && under_lock(fds, change);
     int why = errno;
     for (int i = 0; i < DIRECTORIES; i++) {
         close(fds[i]);
     }
     errno = why;
-    return replaced;
+    return changed;
+}
+
+bool maildir_forget_uids(const struct maildir *inbox, const struct maildir *staged)
+{
+    return change_inbox(inbox, staged, remove_uidlist);
+}
+
+bool maildir_replace(const struct maildir *inbox, const struct maildir *staged)
+{
+    return change_inbox(inbox, staged, move_messages);
 }

@@ -2,6 +2,10 @@
  * that is the top of a Maildir. So this is the one place where Mailquorum touches the files of
  * messages. It only renames them, and holds Dovecot's lock of the UID list meanwhile.
  *
+ * maildir_forget_uids() -> Dovecot gives the INBOX another UIDVALIDITY, and so empties its index ->
+ * maildir_replace(). The index must be empty, because a process may have the INBOX open. When that
+ * process finds the new UID list, it removes each UID that is below the next UID of the index.
+ *
  * It runs as root in directories that belong to a user. So it opens each directory once, follows no
  * link below it, and refuses directories of different owners. */
 #ifndef MQ_MAILHOST_HELPER_MAILDIR_H
@@ -17,9 +21,12 @@ struct maildir {
 };
 
 bool maildir_exists(const char *path);
-/* `inbox` gets the messages, UIDs and GUID of `staged`, which is empty afterwards. Messages in new/
- * of `inbox` stay, and get the next UIDs. false, with errno: ENOTEMPTY if cur/ of `inbox` has
- * messages, EEXIST if it stays locked for MAILDIR_LOCK_MS. */
+/* Removes the UID list of an empty `inbox`, which must have the owner of `staged`. false, with
+ * errno: EEXIST if it stays locked for MAILDIR_LOCK_MS. */
+bool maildir_forget_uids(const struct maildir *inbox, const struct maildir *staged);
+/* `inbox` gets the messages, UIDs and GUID of `staged`, which is empty afterwards. Messages without
+ * a UID in new/ of `inbox` stay, and get the next UIDs. false, with errno: ENOTEMPTY if `inbox` has
+ * given out a UID, or its cur/ has files. EEXIST if it stays locked for MAILDIR_LOCK_MS. */
 bool maildir_replace(const struct maildir *inbox, const struct maildir *staged);
 
 #endif

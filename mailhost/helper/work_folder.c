@@ -251,23 +251,43 @@ static bool move_children(struct doveadm_server *s, char separator, const char *
     return true;
 }
 
+static struct folder_name path_of(struct doveadm_server *s, const char *type, const char *name)
+{
+    return ask(s, WORDS("mailbox path", "-t", type, "--", name));
+}
+
+/* A failure may leave the empty INBOX with the next UIDVALIDITY. It keeps its GUID. */
+static bool replace_maildir(struct doveadm_server *s, const char *staged, const char *staged_path)
+{
+    struct folder_name path = path_of(s, "mailbox", "INBOX"),
+                       control = path_of(s, "control", "INBOX"),
+                       staged_control = path_of(s, "control", staged),
+                       guid = status_of(s, "guid", "INBOX");
+    const struct maildir inbox = {path.text, control.text},
+                         from = {staged_path, staged_control.text};
+    struct word next = number(count_of(s, "uidvalidity", "INBOX") % UINT32_MAX + 1);
+    if (guid.text[0] == '\0' || strcmp(status_of(s, "messages", "INBOX").text, "0") != 0) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "the Maildir %s is not empty", path.text);
+    }
+    bool forgot = maildir_forget_uids(&inbox, &from);
+    if (forgot && !RUN(s, "mailbox update", "--mailbox-guid", guid.text, "--uid-validity",
+                       next.text, "INBOX")) {
+        return false;
+    }
+    if (!forgot || !maildir_replace(&inbox, &from)) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "cannot replace the Maildir %s: %s", path.text,
+                                   strerror(errno));
+    }
+    (void)RUN(s, "mailbox delete", "-e", "--", staged);
+    return RUN(s, "search", "mailbox", "INBOX", "uid", "1"); /* makes Dovecot index it anew */
+}
+
 static bool replace(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
                     const char *name)
 {
-    struct folder_name from = ask(s, WORDS("mailbox path", "-t", "mailbox", "--", staged));
-    struct folder_name to = ask(s, WORDS("mailbox path", "-t", "mailbox", "--", name));
-    if (strcmp(name, "INBOX") == 0 && maildir_exists(from.text)) {
-        struct folder_name from_control =
-            ask(s, WORDS("mailbox path", "-t", "control", "--", staged));
-        struct folder_name to_control = ask(s, WORDS("mailbox path", "-t", "control", name));
-        (void)status_of(s, "uidnext", name); /* Dovecot makes an INBOX when somebody opens it */
-        if (!maildir_replace(&(struct maildir){to.text, to_control.text},
-                             &(struct maildir){from.text, from_control.text})) {
-            return doveadm_server_fail(s, DSYNC_FAILED, "cannot replace the Maildir %s: %s",
-                                       to.text, strerror(errno));
-        }
-        (void)RUN(s, "mailbox delete", "-e", "--", staged);
-        return RUN(s, "search", "mailbox", name, "uid", "1"); /* makes Dovecot index it anew */
+    struct folder_name path = path_of(s, "mailbox", staged);
+    if (strcmp(name, "INBOX") == 0 && maildir_exists(path.text)) {
+        return replace_maildir(s, staged, path.text);
     }
     if (status_of(s, "guid", name).text[0] != '\0' && !RUN(s, "mailbox delete", "-e", "--", name)) {
         return false;
@@ -331,7 +351,8 @@ bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, con
     if (exists && !give_up(s, o, uids)) {
         return false;
     }
-    /* Dovecot forgets the index of a Maildir only when its UIDVALIDITY changes. */
+    /* replace_maildir() raises the UIDVALIDITY of the empty INBOX, and may fail after that. It must
+     * stay below the one at home, because dsync gives two empty mailboxes the higher one. */
     if (exists && strcmp(name.text, "INBOX") == 0 && count_of(s, "messages", "INBOX") == 0 &&
         !RUN(s, "mailbox update", "--uid-validity", "1", "INBOX")) {
         return false;
@@ -567,11 +588,6 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
     }
     if (inbox) {
         (void)RUN(s, "mailbox create", "--", scripts.text); /* it may exist */
-    }
-    /* Dovecot forgets the index of a Maildir only when its UIDVALIDITY changes. */
-    if (inbox && rival == m->uidvalidity &&
-        !RUN(s, "mailbox update", "--uid-validity", number(rival + 1).text, "INBOX")) {
-        return false;
     }
     bool restored = (name.text[0] != '\0' || create_with_guid(s, &m->guid, staged.text)) &&
                     RUN(s, "mailbox update", "--uid-validity", number(m->uidvalidity).text, "--",

@@ -5,7 +5,7 @@ from lib import repairs
 from lib.cluster import THREE_NODES
 from lib.dovecot import with_attributes, with_indexes_apart
 from lib.lab import run as run_program
-from lib.repairs import crash_feed_at_work, listing, mail_keeps_coming
+from lib.repairs import crash_feed_at_work, inbox_stays_open, listing, mail_keeps_coming
 from lib.wait import eventually
 
 ANNA = "anna@beijing.test"
@@ -82,6 +82,27 @@ def test_restore_refills_a_new_disk_although_the_feed_is_killed(sites, beijing, 
     assert home.attributes(ANNA) == old_attributes
     assert len(home.fetch(ANNA, "uid", "mailbox INBOX keyword Urgent seen")) == 7
     assert len(home.fetch(ANNA, "uid", "mailbox INBOX keyword Later flagged")) == 4
+
+
+@pytest.mark.seconds(25)
+def test_restore_keeps_the_uids_although_clients_have_the_inbox_open(sites, beijing, cluster,
+                                                                     ledger, anna, full):
+    repairs.start(sites, ANNA, full, format="maildir")
+    anna.gets_mail_by_lmtp(at=beijing, count=20)
+    sites.wait_until_read_back(ANNA)
+    old_mail = listing(beijing, ANNA, "mailbox uid guid")
+
+    beijing.feed.crash()
+    lose_disk(beijing)
+    anna.gets_mail_by_lmtp(at=beijing, count=10)
+    beijing.feed.start()
+    eventually(lambda: cluster.ask(f"repair {ANNA} --plan")["messages"], equals=20)
+    with inbox_stays_open(anna, at=beijing), inbox_stays_open(anna, at=beijing):
+        cluster.change(f"repair {ANNA}", confirm=ANNA)
+        eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+
+    assert old_mail - listing(beijing, ANNA, "mailbox uid guid") == set()
+    assert_all_is_well(sites, ledger)
 
 
 @pytest.mark.seconds(30)

@@ -52,24 +52,48 @@ def assert_a_clean_end(sites, user):
 
 
 @contextlib.contextmanager
-def mail_keeps_coming(client, at):
-    """A refused message is no failure here. The ledger knows which ones were accepted."""
+def _again_and_again(step, pause_seconds):
+    """Repeats step(enough) in a thread, also after an OSError. The event `enough` ends it."""
     enough = threading.Event()
 
-    def deliver():
-        while not enough.wait(0.3):
+    def repeat():
+        while not enough.wait(pause_seconds):
             with contextlib.suppress(OSError):
-                client.gets_mail_by_lmtp(at)
+                step(enough)
 
-    before = len(client.accepted)
     with ThreadPoolExecutor(1) as pool:
-        deliveries = pool.submit(deliver)
+        steps = pool.submit(repeat)
         try:
-            eventually(lambda: len(client.accepted) > before)
             yield
         finally:
             enough.set()
-    deliveries.result()
+    steps.result()
+
+
+@contextlib.contextmanager
+def mail_keeps_coming(client, at):
+    """A refused message is no failure here. The ledger knows which ones were accepted."""
+    before = len(client.accepted)
+    with _again_and_again(lambda _: client.gets_mail_by_lmtp(at), pause_seconds=0.3):
+        eventually(lambda: len(client.accepted) > before)
+        yield
+
+
+@contextlib.contextmanager
+def inbox_stays_open(client, at):
+    """The client asks for changes all the time, and logs in again when Dovecot ends its session."""
+    opened = threading.Event()
+
+    def poll(enough):
+        with client.imap(at) as imap:
+            imap.select("INBOX")
+            opened.set()
+            while not enough.wait(0.001):
+                imap.noop()
+
+    with _again_and_again(poll, pause_seconds=0.01):
+        eventually(opened.is_set)
+        yield
 
 
 def crash_feed_at_work(site, user, folder, within_seconds):
