@@ -95,7 +95,7 @@ static enum status check_options(const struct log_options *o, struct log *l, str
     l->options.segment_bytes = o->segment_bytes == 0 ? LOG_SEGMENT_BYTES : o->segment_bytes;
     l->options.cache_bytes = o->cache_bytes == 0 ? 8u * 1024 * 1024 : o->cache_bytes;
     l->options.retain_bytes = o->retain_bytes == 0 ? 4ull * 1024 * 1024 * 1024 : o->retain_bytes;
-    l->options.reserve_bytes = o->reserve_bytes == 0 ? 128u * 1024 * 1024 : o->reserve_bytes;
+    l->options.reserve_bytes = o->reserve_bytes == 0 ? LOG_RESERVE_BYTES : o->reserve_bytes;
     if (l->options.segment_bytes % LOG_BLOCK_BYTES != 0 ||
         l->options.segment_bytes < 16 * LOG_BLOCK_BYTES) {
         return error_set(e, STATUS_INVALID,

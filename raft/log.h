@@ -29,6 +29,7 @@
 #include "proto/batch.h"
 
 #define LOG_SEGMENT_BYTES           (64u * 1024u * 1024u)
+#define LOG_RESERVE_BYTES           (128u * 1024u * 1024u)
 #define LOG_BLOCK_BYTES             4096u
 #define LOG_CONFIGURATION_BYTES_MAX 4096u
 #define LOG_ENTRY_BYTES_MAX         (1024u * 1024u + 4096u)
@@ -90,7 +91,7 @@ struct log_options {
     uint64_t cache_bytes;   /* budget of cached payloads, all shards; 0 = 8 MiB */
     uint64_t retain_bytes;  /* most bytes of segments; admission refuses beyond; 0 = 4 GiB */
     uint64_t grow_bytes;    /* the log may grow so far, with a quarter of the disk space */
-    uint64_t reserve_bytes; /* free disk space never used for entries; 0 = 128 MiB */
+    uint64_t reserve_bytes; /* free disk space never used for entries; 0 = LOG_RESERVE_BYTES */
     struct clock *clock;    /* NULL = clock_system; for statistics and log_unsynced_ms */
     void (*on_durable)(void *arg, uint64_t sequence);
     void (*on_failed)(void *arg, enum status s, const char *what);

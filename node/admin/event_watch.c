@@ -167,17 +167,17 @@ static void peers_look(struct event_watch *w, const struct admin *admin)
 static void space_look(struct event_watch *w, const struct admin *admin)
 {
     uint64_t left = admin->own_view->disk_free_bytes;
-    uint64_t reserve = admin->self->config->reserve_bytes;
-    bool none = admin->own_view->disk_total_bytes > 0 && left < reserve;
+    bool none = own_view_disk_full(admin->own_view);
     if (none == w->no_space) {
         return;
     }
     w->no_space = none;
     if (none) {
         events_add(admin->self->events, "MQ-DISK-FULL", EVENT_ORANGE, admin->self->me->name, NULL,
-                   "%" PRIu64 " MiB are left on the disk, the reserve is %" PRIu64
-                   " MiB: writes are refused, reads go on",
-                   left >> 20, reserve >> 20);
+                   "%" PRIu64
+                   " MiB are left on the disk, less than the reserve: "
+                   "writes are refused, reads go on",
+                   left >> 20);
     } else {
         events_add(admin->self->events, "MQ-EVENT-SPACE", EVENT_OK, admin->self->me->name, NULL,
                    "there is space on the disk again: %" PRIu64 " MiB", left >> 20);

@@ -114,6 +114,7 @@ static void see_node(struct build *b, unsigned place, const Mq__NodeView *own)
     snprintf(n->details, sizeof(n->details), "%s", last->details);
     n->disk_free_bytes = last->disk_free_bytes;
     n->disk_total_bytes = last->disk_total_bytes;
+    n->disk_full = last->disk_full;
     n->sync_us = last->fsync_us;
     n->level = last->feature_level;
     see_crowds(last, n);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/version.h"
+#include "node/config.h"
 #include "node/data/data_directory.h"
 #include "node/data/bootstrap.h"
 #include "node/data/layout.h"
@@ -23,6 +24,7 @@
 #include "node/net/listener.h"
 #include "node/self.h"
 #include "proto/level.h"
+#include "raft/log.h"
 
 #define DISK_MS 2000u
 #define MET_MS  10000u /* a node that runs dials each second */
@@ -284,6 +286,7 @@ static void fill_node(struct own *o)
     v->unsealed = self->me->role != ROLE_WITNESS && self->seal == NULL;
     v->disk_free_bytes = from->disk_free_bytes;
     v->disk_total_bytes = from->disk_total_bytes;
+    v->disk_full = own_view_disk_full(from);
     v->incarnation = self->data->incarnation;
     v->certificate_expires_ms = tls_context_identity(self->tls)->expires_ms;
     v->reload_refused = from->certificates->refused;
@@ -365,6 +368,12 @@ static void disk_done(struct job *j)
     v->disk_running = false;
     v->disk_free_bytes = v->work_free_bytes;
     v->disk_total_bytes = v->work_total_bytes;
+}
+
+bool own_view_disk_full(const struct own_view *v)
+{
+    return v->disk_total_bytes > 0 && (v->disk_free_bytes < LOG_RESERVE_BYTES ||
+                                       v->disk_free_bytes < v->self->config->reserve_bytes);
 }
 
 /* ---- sending ---- */

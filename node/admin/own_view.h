@@ -46,5 +46,8 @@ struct own_view {
 void own_view_tick(struct own_view *v, uint64_t now_ms);
 /* Builds the view of this moment. The caller frees it. NULL without memory. */
 Mq__NodeView *own_view_new(struct own_view *v);
+/* True when less is free than the reserve of the log or of the databases. The node then takes no
+ * writes. */
+bool own_view_disk_full(const struct own_view *v);
 
 #endif

@@ -9,21 +9,45 @@
 
 /* ---- nodes ---- */
 
-static void disk(const struct observed_node *n, struct findings *f)
+/* True when a shard of this node has no majority of good voters with space. */
+static bool stops_writes(const struct observation *o, unsigned place)
 {
+    for (const struct observed_shard *s = o->shards; s < o->shards + o->shards_n; s++) {
+        const struct observed_replica *own = observation_replica(s, place);
+        unsigned able = 0;
+        for (const struct observed_replica *r = s->replicas; r < s->replicas + s->replicas_n; r++) {
+            able += observation_voter_good(o, r) && !o->nodes[r->place].disk_full;
+        }
+        if (own != NULL && own->voter && able <= observation_voters(s) / 2) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void disk(const struct observation *o, unsigned place, struct findings *f)
+{
+    const struct observed_node *n = &o->nodes[place];
     struct sentence s;
-    if (n->disk_total_bytes == 0 || n->disk_free_bytes >= n->disk_total_bytes / 10) {
+    if (!n->disk_full &&
+        (n->disk_total_bytes == 0 || n->disk_free_bytes >= n->disk_total_bytes / 10)) {
         return;
     }
-    bool little = n->disk_free_bytes < n->disk_total_bytes / 33;
-    struct finding *at =
-        findings_add(f, FINDING_DISK_LOW, little ? SEVERITY_ORANGE : SEVERITY_YELLOW, n->name);
+    bool stops = n->disk_full && stops_writes(o, place);
+    bool little = n->disk_full || n->disk_free_bytes < n->disk_total_bytes / 33;
+    enum severity severity = stops ? SEVERITY_RED : little ? SEVERITY_ORANGE : SEVERITY_YELLOW;
+    struct finding *at = findings_add(f, FINDING_DISK_LOW, severity, n->name);
     finding_text(at, &s);
-    sentence_add(&s, "the disk of %s has %llu MB left (%llu %%)", n->name,
+    sentence_add(&s, "the disk of %s has %llu MB left (%llu %%)%s", n->name,
                  (unsigned long long)(n->disk_free_bytes >> 20),
-                 (unsigned long long)(n->disk_free_bytes / (n->disk_total_bytes / 100 + 1)));
+                 (unsigned long long)(n->disk_free_bytes / (n->disk_total_bytes / 100 + 1)),
+                 stops ? ", and too few other nodes take writes. New mail is not recorded, and "
+                         "no user can fail over"
+                 : n->disk_full ? ", so this node takes no writes"
+                                : "");
     finding_next(at, &s);
-    sentence_add(&s, "make space on %s. Writes are refused before the disk is full", n->name);
+    sentence_add(&s, "make space on %s. Writes %s", n->name,
+                 n->disk_full ? "then go on by themselves" : "are refused before the disk is full");
 }
 
 static void reload(const struct observed_node *n, struct findings *f)
@@ -453,7 +477,7 @@ void condition_judge(const struct observation *o, struct findings *f)
         if (o->nodes[i].speaks) {
             node_state(&o->nodes[i], f);
             crowded(&o->nodes[i], f);
-            disk(&o->nodes[i], f);
+            disk(o, i, f);
             reload(&o->nodes[i], f);
             certificate(&o->nodes[i], f);
             flapping(o, i, f);

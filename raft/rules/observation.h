@@ -79,6 +79,7 @@ struct observed_node {
     enum node_state state; /* in its last report; the rest is valid when it speaks */
     char details[128];     /* of the state, for people; may be empty */
     uint64_t disk_free_bytes, disk_total_bytes, sync_us;
+    bool disk_full;               /* it takes no writes */
     uint64_t certificate_left_ms; /* AGE_UNKNOWN: not known */
     bool reload_refused;          /* it uses certificates and a list from before a change */
     uint32_t level;               /* the highest feature level it understands; 0 = not known */

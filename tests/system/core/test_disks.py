@@ -74,6 +74,7 @@ def test_writes_are_refused_while_all_disks_are_full(members, cluster, lab):
     key = eventually(refused_key)
     assert value(cluster, "before") == "one"
     assert f"NOT_FOUND: entry {key} " in cluster.screen(f"dict get prefs {key} --user anna")
+    eventually(lambda: re.match("RED .*DISK_LOW.*no user can fail over", cluster.screen("status")))
     (disk / "ballast").unlink()
     members.does("dict set prefs after three --user anna")
     assert value(cluster, "after") == "three"

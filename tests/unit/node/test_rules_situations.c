@@ -542,6 +542,25 @@ static const char *lost_next(void)
     return f->next;
 }
 
+static enum severity disk_severity(void)
+{
+    judge();
+    CHECK(found(FINDING_DISK_LOW) != NULL);
+    return found(FINDING_DISK_LOW)->severity;
+}
+
+static void full_disks_are_red_when_no_majority_takes_writes(void)
+{
+    world(SH1);
+    w.nodes[BJ1].disk_full = w.nodes[BJ2].disk_full = true;
+    CHECK_EQ(disk_severity(), SEVERITY_ORANGE);
+    w.nodes[SH2].disk_full = true;
+    CHECK_EQ(disk_severity(), SEVERITY_RED);
+    w.nodes[SH2].disk_full = false;
+    gone(SH2, 5000, ANSWER_REFUSED);
+    CHECK_EQ(disk_severity(), SEVERITY_RED);
+}
+
 static void a_shard_without_enough_voters_is_lost_and_says_whom_it_needs(void)
 {
     world(SH1);
@@ -757,6 +776,7 @@ CHECK_MAIN
     RUN(the_directory_too_is_lost_with_what_its_witness_cut);
     RUN(a_standby_is_not_asked_for_where_voters_are_missing);
     RUN(what_to_do_is_said_and_what_not_to_do);
+    RUN(full_disks_are_red_when_no_majority_takes_writes);
     RUN(a_shard_without_enough_voters_is_lost_and_says_whom_it_needs);
     RUN(replicas_that_wait_for_a_lost_site_are_no_reason_to_promise_that_nothing_is_lost);
     RUN(shards_of_other_voters_are_other_findings);
