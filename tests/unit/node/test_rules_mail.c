@@ -236,6 +236,8 @@ static void users_who_have_lost_their_inbox_are_red_and_come_first(void)
                 "and 492 more)");
     CHECK_EQ(w.verdict.summary_severity, SEVERITY_RED);
     CHECK(strstr(w.verdict.summary, ". MAIL_ONCE: 30 messages") != NULL);
+    mail_world_wait(&m, 0, 0, 0);
+    begins_with(judge_all()->mail.text, "the mail of a lost INBOX may exist at one site only");
 }
 
 static void a_feed_is_named_when_it_is_silent_or_late_or_has_problems(void)
