@@ -159,7 +159,7 @@ static const struct problem_row {
     {PROBLEM_INBOX_REPLACED, CAUSE_NONE,
      "the INBOX is gone or was replaced. Perhaps the mail store is not mounted. Nothing of this "
      "user is reported as deleted",
-     "mount the mail store. If its disk is lost: clusterctl repair USER --plan. If the change "
+     "mount the mail store. If its disk is lost: clusterctl repair STORE --plan. If the change "
      "is intended, set [dovecot] inbox_replaced = delete for one start of the feed"},
     {PROBLEM_UNASSIGNED, CAUSE_NONE,
      "%u {user has|users have} no shard, so {its|their} mail is not recorded{:|; one is} %n",

@@ -172,7 +172,7 @@ static void show_cost(const Mq__Incident *i, struct screen *s)
     text_format(text, sizeof(text), "Cause: %s", i->cause);
     say(s, text);
     if (i->users == 0) {
-        text_format(text, sizeof(text), "No user is known to have been without mail");
+        text_format(text, sizeof(text), "No user is known to have been without a mail server");
     } else if (i->served_ms == 0) {
         text_format(text, sizeof(text), "Up to %s %s no mail now", users,
                     !i->users_sure  ? "may have"
