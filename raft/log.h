@@ -157,6 +157,8 @@ uint64_t log_durable_sequence(const struct log *l);
 uint64_t log_generation(const struct log *l);
 /* True when `bytes` more of entries may be admitted (disk reserve, retain limit, queue bound). */
 bool log_has_room(const struct log *l, uint64_t bytes);
+/* True when `bytes` more of entries fit into the files that the log has, and into its queue. */
+bool log_has_files(const struct log *l, uint64_t bytes);
 /* The most bytes that the log may hold now. It depends on the free disk space. */
 uint64_t log_bytes_max(const struct log *l);
 /* Bytes from the oldest needed position to the end. */

@@ -680,18 +680,34 @@ uint64_t log_bytes_max(const struct log *l)
     return allowance > l->options.retain_bytes ? allowance : l->options.retain_bytes;
 }
 
-bool log_has_room(const struct log *l, uint64_t bytes)
+static bool fits_files(const struct log *l, uint64_t bytes)
 {
     uint64_t segment = l->options.segment_bytes, need = l->queued_bytes + bytes + segment / 8;
     uint64_t ready =
         segment - l->current->used + (uint64_t)log_segment_count_free(l) * (segment - segment / 8);
-    bool disk = l->free_bytes >= l->options.reserve_bytes &&
-                (ready >= need || l->free_bytes >= l->options.reserve_bytes + segment);
+    return ready >= need;
+}
+
+static bool fits_queue(const struct log *l, uint64_t bytes)
+{
+    return l->failed == OK && !l->waits && l->queued_bytes + bytes <= QUEUE_BYTES_MAX;
+}
+
+bool log_has_room(const struct log *l, uint64_t bytes)
+{
+    uint64_t reserve = l->options.reserve_bytes;
+    bool disk = l->free_bytes >= reserve &&
+                (fits_files(l, bytes) || l->free_bytes >= reserve + l->options.segment_bytes);
     if (!disk) {
         ((struct log *)(uintptr_t)l)->want_spare = true; /* the next kick asks the disk again */
     }
-    return disk && l->failed == OK && !l->waits && l->queued_bytes + bytes <= QUEUE_BYTES_MAX &&
+    return disk && fits_queue(l, bytes) &&
            l->retained + l->queued_bytes + bytes <= log_bytes_max(l);
+}
+
+bool log_has_files(const struct log *l, uint64_t bytes)
+{
+    return fits_files(l, bytes) && fits_queue(l, bytes);
 }
 
 uint64_t log_queued_bytes(const struct log *l)

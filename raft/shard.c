@@ -406,7 +406,7 @@ static bool reads_wait_for(const struct engine_message *m)
 
 /* Is there room for a message? When the disk is nearly full, a follower drops entries instead of
  * failing in the middle. It still accepts heartbeats, barriers, and each message that reads wait
- * for.
+ * for, if that needs no new file.
  *
  * If the shard's own entries fill the log, it accepts more: only by going on can it take a
  * checkpoint and cut. A shard without its state can't do that, and accepts none. */
@@ -422,7 +422,8 @@ static bool room_for(struct shard *s, const struct engine_message *m)
         bool barrier = m->append.entries[i].type == ENTRY_BARRIER;
         bytes += barrier ? 0 : (b == NULL ? 0 : b->size) + 64;
     }
-    if (bytes == 0 || log_has_room(s->host->log, bytes) || reads_wait_for(m) ||
+    if (bytes == 0 || log_has_room(s->host->log, bytes) ||
+        (reads_wait_for(m) && log_has_files(s->host->log, bytes)) ||
         (!s->lost && log_wants_checkpoint(s->host->log, s->o.shard, 0))) {
         return true;
     }
