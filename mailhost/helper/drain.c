@@ -37,14 +37,40 @@ static bool parse(char *line, struct session *out)
 
 /* With the address of the client, a kick spares the deliveries and the feed's sessions. Dovecot 2.3
  * needs -f for a process that also has other users; in 2.4 that option means something else. */
-static void start_kick(struct doveadm_server *s, const struct session *x, bool is_2_3)
+static bool kick(struct doveadm_server *s, const struct session *x, bool is_2_3)
 {
     char said[256];
-    if (fork() == 0) {
-        _exit(!doveadm_server_spawn(
-            s, is_2_3 ? WORDS("kick", "-f", x->user, x->client) : WORDS("kick", x->user, x->client),
-            STDOUT_FILENO, said, sizeof(said)));
+    return doveadm_server_spawn(
+        s, is_2_3 ? WORDS("kick", "-f", x->user, x->client) : WORDS("kick", x->user, x->client),
+        STDOUT_FILENO, said, sizeof(said));
+}
+
+/* user: NULL for all. *out_lines points into s->answer, behind the heading. */
+static bool who(struct doveadm_server *s, const char *user, char **out_lines, bool *out_is_2_3)
+{
+    if (!doveadm_server_spawn(s, WORDS("-f", "tab", "who", "-1", "--", user), STDOUT_FILENO,
+                              s->answer, sizeof(s->answer)) ||
+        strlen(s->answer) == ANSWER_MAX) {
+        return false;
     }
+    *out_lines = s->answer;
+    *out_is_2_3 = strstr(strsep(out_lines, "\n"), "\tproto\t") != NULL;
+    return true;
+}
+
+bool drain_kick(struct doveadm_server *s)
+{
+    char *rest, *line;
+    bool is_2_3;
+    if (!who(s, s->user, &rest, &is_2_3)) {
+        return doveadm_server_fail(s, DSYNC_FAILED, "doveadm who has failed");
+    }
+    for (struct session x; (line = strsep(&rest, "\n")) != NULL;) {
+        if (parse(line, &x) && !x.delivers && strcmp(x.user, s->user) == 0) {
+            (void)kick(s, &x, is_2_3); /* it fails if the session has ended meanwhile */
+        }
+    }
+    return true;
 }
 
 /* The process ends after this call, so nothing is freed. */
@@ -59,20 +85,18 @@ bool drain_users(struct doveadm_server *s, FILE *users, FILE *out)
             return false;
         }
     }
-    if (!doveadm_server_spawn(s, WORDS("-f", "tab", "who", "-1"), STDOUT_FILENO, s->answer,
-                              sizeof(s->answer)) ||
-        strlen(s->answer) == ANSWER_MAX) {
+    char *rest, *line;
+    bool is_2_3;
+    if (!who(s, NULL, &rest, &is_2_3)) {
         return false;
     }
-    char *rest = s->answer, *line = strsep(&rest, "\n");
-    bool is_2_3 = strstr(line, "\tproto\t") != NULL; /* the heading */
     for (struct session x; (line = strsep(&rest, "\n")) != NULL;) {
         if (!parse(line, &x) || tfind(x.user, &wanted, by_name) == NULL) {
             continue;
         }
         fprintf(out, "%s\n", x.user);
-        if (!x.delivers && kicks++ < DRAIN_KICKS_MAX) {
-            start_kick(s, &x, is_2_3);
+        if (!x.delivers && kicks++ < DRAIN_KICKS_MAX && fork() == 0) {
+            _exit(!kick(s, &x, is_2_3));
         }
     }
     while (wait(NULL) > 0) {

@@ -16,5 +16,8 @@
 /* users: a name on each line. `out` gets a line for each session that one of them still had.
  * false: it is not known who has sessions. */
 bool drain_users(struct doveadm_server *s, FILE *users, FILE *out);
+/* Kicks each session that s->user has now, once. The user may log in again at once. false: s->why
+ * says what failed. */
+bool drain_kick(struct doveadm_server *s);
 
 #endif

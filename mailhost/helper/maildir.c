@@ -4,14 +4,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define UIDLIST   "dovecot-uidlist"
-#define KEYWORDS  "dovecot-keywords"
-#define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+#define UIDLIST     "dovecot-uidlist"
+#define UIDLIST_NEW UIDLIST ".mailquorum"
+#define KEYWORDS    "dovecot-keywords"
+#define DIRECTORY   (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 
 #define LOCK_PAUSE_MS 20u
 
@@ -68,9 +70,35 @@ static int lock_uidlist(int control)
     }
 }
 
-static bool remove_uidlist(const int fds[DIRECTORIES])
+static bool cur_is_empty(int inbox)
 {
-    return unlinkat(fds[INBOX_CONTROL], UIDLIST, 0) == 0 || errno == ENOENT;
+    const struct dirent *e;
+    DIR *d = fdopendir(openat(inbox, "cur", DIRECTORY | O_NOFOLLOW));
+    if (d == NULL) {
+        return false;
+    }
+    while ((e = readdir(d)) != NULL &&
+           (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)) {
+    }
+    closedir(d);
+    errno = ENOTEMPTY;
+    return e == NULL;
+}
+
+/* The list also has the GUID of the INBOX, so it must never be missing. */
+static bool write_uidlist(int control, const char *text)
+{
+    struct stat st;
+    unlinkat(control, UIDLIST_NEW, 0);
+    int fd = openat(control, UIDLIST_NEW, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return false;
+    }
+    bool written = fstat(control, &st) == 0 && fchmod(fd, st.st_mode & 0666) == 0 &&
+                   fchown(fd, st.st_uid, st.st_gid) == 0 && dprintf(fd, "%s", text) > 0 &&
+                   fsync(fd) == 0;
+    close(fd);
+    return written && renameat(control, UIDLIST_NEW, control, UIDLIST) == 0;
 }
 
 /* The list has only its first line, and that names 1 as the next UID. */
@@ -98,20 +126,23 @@ static bool move_messages(const int fds[DIRECTORIES])
     return moved && (renameat(from, KEYWORDS, to, KEYWORDS) == 0 || errno == ENOENT);
 }
 
-static bool under_lock(const int fds[DIRECTORIES], bool (*change)(const int fds[DIRECTORIES]))
+/* uidlist: the text of a new UID list; NULL: the INBOX gets the staged list and messages. */
+static bool change_under_lock(const int fds[DIRECTORIES], const char *uidlist)
 {
-    int lock = lock_uidlist(fds[INBOX_CONTROL]);
+    int control = fds[INBOX_CONTROL];
+    int lock = lock_uidlist(control);
     if (lock < 0) {
         return false;
     }
-    bool changed = change(fds);
+    bool changed = uidlist == NULL ? move_messages(fds)
+                                   : cur_is_empty(fds[INBOX]) && write_uidlist(control, uidlist);
     close(lock);
-    unlinkat(fds[INBOX_CONTROL], UIDLIST ".lock", 0);
-    return changed && fsync(fds[INBOX]) == 0 && fsync(fds[INBOX_CONTROL]) == 0;
+    unlinkat(control, UIDLIST ".lock", 0);
+    return changed && fsync(fds[INBOX]) == 0 && fsync(control) == 0;
 }
 
 static bool change_inbox(const struct maildir *inbox, const struct maildir *staged,
-                         bool (*change)(const int fds[DIRECTORIES]))
+                         const char *uidlist)
 {
     int fds[DIRECTORIES] = {[INBOX] = open(inbox->path, DIRECTORY),
                             [INBOX_CONTROL] = open(inbox->control, DIRECTORY),
@@ -119,7 +150,7 @@ static bool change_inbox(const struct maildir *inbox, const struct maildir *stag
                             [STAGED_CONTROL] = open(staged->control, DIRECTORY | O_NOFOLLOW)};
     fds[STAGED_NEW] = openat(fds[STAGED], "new", DIRECTORY | O_NOFOLLOW);
     fds[STAGED_CUR] = openat(fds[STAGED], "cur", DIRECTORY | O_NOFOLLOW);
-    bool changed = have_one_owner(fds) && gather_in_cur(fds) && under_lock(fds, change);
+    bool changed = have_one_owner(fds) && gather_in_cur(fds) && change_under_lock(fds, uidlist);
     int why = errno;
     for (int i = 0; i < DIRECTORIES; i++) {
         close(fds[i]);
@@ -128,12 +159,15 @@ static bool change_inbox(const struct maildir *inbox, const struct maildir *stag
     return changed;
 }
 
-bool maildir_forget_uids(const struct maildir *inbox, const struct maildir *staged)
+bool maildir_restart_uids(const struct maildir *inbox, const struct maildir *staged,
+                          uint32_t uidvalidity, const char *guid)
 {
-    return change_inbox(inbox, staged, remove_uidlist);
+    char uidlist[128];
+    snprintf(uidlist, sizeof(uidlist), "3 V%" PRIu32 " N1 G%.32s\n", uidvalidity, guid);
+    return change_inbox(inbox, staged, uidlist);
 }
 
 bool maildir_replace(const struct maildir *inbox, const struct maildir *staged)
 {
-    return change_inbox(inbox, staged, move_messages);
+    return change_inbox(inbox, staged, NULL);
 }

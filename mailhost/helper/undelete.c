@@ -96,8 +96,9 @@ static bool list_messages(struct doveadm_server *s, const struct folder *f, stru
     for (uint64_t n = (f->messages + PAGE - 1) / PAGE; n > 0; n--) {
         snprintf(page, sizeof(page), "%llu:%llu", (unsigned long long)((n - 1) * PAGE + 1),
                  (unsigned long long)(n * PAGE));
-        if (!RUN(s, "fetch", "uid guid date.saved.unixtime", by_guid ? "mailbox-guid" : "mailbox",
-                 by_guid ? own_guid : f->name.text, page)) {
+        /* With the GUID alone, doveadm cuts the page down to the size of another folder. */
+        if (!RUN(s, "fetch", "uid guid date.saved.unixtime", "mailbox", f->name.text, page,
+                 by_guid ? "mailbox-guid" : NULL, own_guid)) {
             return false;
         }
         while ((uid = doveadm_server_value(s)) != NULL &&

@@ -13,6 +13,7 @@
 #include "base/log_line.h"
 #include "base/text.h"
 #include "mailhost/base/uid_set.h"
+#include "mailhost/helper/drain.h"
 #include "mailhost/helper/maildir.h"
 #include "mailhost/helper/reader.h"
 #include "mailhost/helper/uidvalidity.h"
@@ -256,7 +257,7 @@ static struct folder_name path_of(struct doveadm_server *s, const char *type, co
     return ask(s, WORDS("mailbox path", "-t", type, "--", name));
 }
 
-/* A failure may leave the empty INBOX with the next UIDVALIDITY. It keeps its GUID. */
+/* A failure may leave the INBOX with the next UIDVALIDITY. It keeps its GUID. */
 static bool replace_maildir(struct doveadm_server *s, const char *staged, const char *staged_path)
 {
     struct folder_name path = path_of(s, "mailbox", "INBOX"),
@@ -265,16 +266,19 @@ static bool replace_maildir(struct doveadm_server *s, const char *staged, const 
                        guid = status_of(s, "guid", "INBOX");
     const struct maildir inbox = {path.text, control.text},
                          from = {staged_path, staged_control.text};
-    struct word next = number(count_of(s, "uidvalidity", "INBOX") % UINT32_MAX + 1);
-    if (guid.text[0] == '\0' || strcmp(status_of(s, "messages", "INBOX").text, "0") != 0) {
-        return doveadm_server_fail(s, DSYNC_FAILED, "the Maildir %s is not empty", path.text);
-    }
-    bool forgot = maildir_forget_uids(&inbox, &from);
-    if (forgot && !RUN(s, "mailbox update", "--mailbox-guid", guid.text, "--uid-validity",
-                       next.text, "INBOX")) {
+    uint32_t uidvalidity = (uint32_t)count_of(s, "uidvalidity", "INBOX");
+    if (guid.text[0] == '\0' || uidvalidity == 0) {
         return false;
     }
-    if (!forgot || !maildir_replace(&inbox, &from)) {
+    uidvalidity = uidvalidity % UINT32_MAX + 1;
+    bool restarted = maildir_restart_uids(&inbox, &from, uidvalidity, guid.text);
+    /* A session that knows the old UIDs could flag or move the new messages with these UIDs. */
+    if (restarted &&
+        !(RUN(s, "mailbox update", "--uid-validity", number(uidvalidity).text, "INBOX") &&
+          drain_kick(s))) {
+        return false;
+    }
+    if (!restarted || !maildir_replace(&inbox, &from)) {
         return doveadm_server_fail(s, DSYNC_FAILED, "cannot replace the Maildir %s: %s", path.text,
                                    strerror(errno));
     }
@@ -374,7 +378,8 @@ static int compare_guids(const void *a, const void *b)
     return memcmp(a, b, sizeof(XXH128_hash_t));
 }
 
-/* out: of struct listed, in the order of the UIDs. */
+/* out: of struct listed, in the order of the UIDs. With the GUID alone, doveadm would cut each page
+ * down to the size of the first folder that it opens. */
 static bool list_messages(struct doveadm_server *s, const char *name, struct uuid *out_guid,
                           struct buffer *out)
 {
@@ -384,7 +389,7 @@ static bool list_messages(struct doveadm_server *s, const char *name, struct uui
     bool listed = messages == 0 || uuid_parse(its.text, out_guid);
     for (uint64_t first = 1; listed && first <= messages; first += LIST_PAGE) {
         struct folder_name from = joined(number(first).text, ":");
-        listed = RUN(s, "fetch", "uid guid", "mailbox-guid", its.text,
+        listed = RUN(s, "fetch", "uid guid", "mailbox", name, "mailbox-guid", its.text,
                      joined(from.text, number(first + LIST_PAGE - 1).text).text);
         while (listed && (uid = doveadm_server_value(s)) != NULL &&
                (guid = doveadm_server_value(s)) != NULL) {

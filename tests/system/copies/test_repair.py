@@ -84,18 +84,24 @@ def test_restore_refills_a_new_disk_although_the_feed_is_killed(sites, beijing, 
     assert len(home.fetch(ANNA, "uid", "mailbox INBOX keyword Later flagged")) == 4
 
 
+def lose_20_messages_and_get_10(sites, anna, full, lose):
+    """Returns the mail from before the loss."""
+    repairs.start(sites, ANNA, full, format="maildir")
+    anna.gets_mail_by_lmtp(at=sites.beijing, count=20)
+    sites.wait_until_read_back(ANNA)
+    old_mail = listing(sites.beijing, ANNA, "mailbox uid guid")
+    sites.beijing.feed.crash()
+    lose(sites.beijing)
+    anna.gets_mail_by_lmtp(at=sites.beijing, count=10)
+    sites.beijing.feed.start()
+    eventually(lambda: "repair" in sites.cluster.details())
+    return old_mail
+
+
 @pytest.mark.seconds(25)
 def test_restore_keeps_the_uids_although_clients_have_the_inbox_open(sites, beijing, cluster,
                                                                      ledger, anna, full):
-    repairs.start(sites, ANNA, full, format="maildir")
-    anna.gets_mail_by_lmtp(at=beijing, count=20)
-    sites.wait_until_read_back(ANNA)
-    old_mail = listing(beijing, ANNA, "mailbox uid guid")
-
-    beijing.feed.crash()
-    lose_disk(beijing)
-    anna.gets_mail_by_lmtp(at=beijing, count=10)
-    beijing.feed.start()
+    old_mail = lose_20_messages_and_get_10(sites, anna, full, lose_disk)
     eventually(lambda: cluster.ask(f"repair {ANNA} --plan")["messages"], equals=20)
     with inbox_stays_open(anna, at=beijing), inbox_stays_open(anna, at=beijing):
         cluster.change(f"repair {ANNA}", confirm=ANNA)
@@ -103,6 +109,34 @@ def test_restore_keeps_the_uids_although_clients_have_the_inbox_open(sites, beij
 
     assert old_mail - listing(beijing, ANNA, "mailbox uid guid") == set()
     assert_all_is_well(sites, ledger)
+
+
+@pytest.mark.seconds(25)
+def test_a_session_from_before_the_restore_deletes_no_restored_mail(sites, beijing, cluster, ledger,
+                                                                    anna, full):
+    lose_20_messages_and_get_10(sites, anna, full, lose_disk)
+    eventually(lambda: cluster.ask(f"repair {ANNA} --plan")["messages"], equals=20)
+    with pytest.raises(OSError), anna.imap(at=beijing) as imap:
+        imap.select("INBOX")
+        cluster.change(f"repair {ANNA}", confirm=ANNA)
+        eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
+        imap.uid("STORE", "1:5", "+FLAGS", r"(\Deleted)")  # the client means the new mail
+
+    assert beijing.dovecot.fetch(ANNA, "uid", "deleted") == []
+    assert_all_is_well(sites, ledger)
+
+
+@pytest.mark.seconds(25)
+def test_restore_doubles_no_mail_of_an_inbox_that_lost_only_its_uid_list(sites, beijing, cluster,
+                                                                         ledger, anna, full):
+    def lose_uid_list(site):
+        (site.dovecot.home(ANNA) / "Maildir/dovecot-uidlist").unlink()
+
+    old_mail = lose_20_messages_and_get_10(sites, anna, full, lose_uid_list)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+
+    assert_all_is_well(sites, ledger)
+    assert old_mail - listing(beijing, ANNA, "mailbox uid guid") == set()
 
 
 @pytest.mark.seconds(30)

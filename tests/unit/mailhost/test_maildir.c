@@ -65,9 +65,16 @@ static void an_inbox_that_has_given_out_a_uid_is_not_replaced(void)
         put(UIDLIST, used[i]);
         CHECK(!maildir_replace(&inbox, &work) && errno == ENOTEMPTY);
     }
-    CHECK(maildir_forget_uids(&inbox, &work) && access(UIDLIST, F_OK) != 0);
-    CHECK(!maildir_replace(&inbox, &work)); /* Dovecot has not emptied its index yet */
-    put(UIDLIST, UNUSED_LIST);
+    put("cur/.nfs0001", "");
+    CHECK(!maildir_restart_uids(&inbox, &work, 8, "5a") && errno == ENOTEMPTY);
+    CHECK_EQ(unlink("cur/.nfs0001"), 0);
+
+    /* A kill after this step must leave the INBOX with its GUID. */
+    char text[64] = "";
+    CHECK(maildir_restart_uids(&inbox, &work, 8, "5a"));
+    int fd = open(UIDLIST, O_RDONLY);
+    CHECK(read(fd, text, sizeof(text) - 1) > 0 && close(fd) == 0);
+    CHECK_STR_EQ(text, "3 V8 N1 G5a\n");
     CHECK(maildir_replace(&inbox, &work));
     check_replaced_and_remove(top);
 }
