@@ -328,7 +328,7 @@ static bool is_our_cluster(struct feed *f, const char *store, ProtobufCBinaryDat
 /* Dovecot may take another spelling for one of our own users. So the name must be in our list, byte
  * for byte. The roster also has former users, whom the last sweep did not name. */
 static enum mail_end admit(struct gate *g, const char *from, const Mq__MailBegin *m,
-                           uint64_t since_ms)
+                           uint64_t since_ms, uint64_t *out_changed_ms)
 {
     struct feed *f = g->arg;
     const struct feed_user *u = roster_find(&f->roster, m->user);
@@ -352,6 +352,8 @@ static enum mail_end admit(struct gate *g, const char *from, const Mq__MailBegin
         uv_now(f->loop) < since_ms + GATE_ADMIT_MS_MAX / 2) {
         return MAIL_END_AGAIN;
     }
+    const struct home_user *known = homes_find(&f->homes, m->user);
+    *out_changed_ms = known != NULL ? known->home.changed_ms : 0;
     return homes_admit(&f->homes, m->user, from, since_ms);
 }
 

@@ -350,9 +350,9 @@ static bool is_among(const struct names *n, unsigned slots, const char *store)
 static bool is_asked_for(const Mq__QueryMessages *c, const struct mailbox_row *m,
                          const struct names *n, uint32_t uid, const struct message_row *row)
 {
-    bool unreported =
-        !row->held && (m->deleted_ms != 0 || /* then a copy leads */
-                       (uid >= m->lead_uid && (row->slots & (1u << m->lead_slot)) == 0));
+    bool recent = uid >= m->lead_uid || (c->early_ms != 0 && row->added_s >= c->early_ms / 1000);
+    bool unreported = !row->held && (m->deleted_ms != 0 || /* then a copy leads */
+                                     (recent && (row->slots & (1u << m->lead_slot)) == 0));
     return (!row->expunged || c->expunged) &&
            (row->expunged ? (uint64_t)row->date / 1000 : row->added_s) >= c->changed_ms / 1000 &&
            is_among(n, row->expunged || unreported ? row->slots : 0, c->surplus) &&
@@ -397,6 +397,7 @@ enum status query_messages(struct query *q, const Mq__QueryMessages *c)
         }
         Mq__MessageRow *r = make_message(q, uid, &row, &names);
         if (r != NULL) {
+            r->early = m.deleted_ms == 0 && uid < m.lead_uid;
             q->result.messages[q->result.n_messages++] = r;
         }
     }

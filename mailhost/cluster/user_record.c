@@ -16,6 +16,7 @@ static enum status ask_page(struct user_record *r, const Mq__QueryResult *last)
                                                  (uint8_t *)(uintptr_t)r->mailbox->bytes};
         messages.after_uid = last != NULL ? last->messages[last->n_messages - 1]->message->uid : 0;
         messages.expunged = true;
+        messages.early_ms = r->early_ms;
         messages.surplus = r->surplus != NULL ? (char *)r->surplus : messages.surplus;
         q.body_case = MQ__QUERY__BODY_MESSAGES;
         q.messages = &messages;

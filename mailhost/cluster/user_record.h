@@ -17,6 +17,7 @@ struct user_record {
     const char *user;
     const struct uuid *mailbox; /* NULL: all of them */
     const char *surplus;        /* see QueryMessages; NULL: all messages */
+    uint64_t early_ms;          /* see QueryMessages */
     /* Returns whether it wants the next page. */
     bool (*page)(struct user_record *r, const Mq__QueryResult *result);
     void (*done)(struct user_record *r, enum status status);

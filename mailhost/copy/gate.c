@@ -47,6 +47,7 @@ struct gate_session {
     struct buffer passed;
     bool moved;                    /* the user had another home before */
     char home[NAME_MAX_BYTES + 1]; /* the store of the other feed */
+    uint64_t changed_ms;           /* of the user's home, as admit() has said */
     struct prune_bounds bounds;    /* for the prune after the run */
     struct buffer unreadable;      /* for the filter */
     struct buffer replayed;        /* queue IDs whose messages must not go home */
@@ -309,12 +310,13 @@ enum mail_end gate_judge(const Mq__QueryResult *r, const char *home, const char 
 
 static void on_left_out(void *arg, const struct deletion *d)
 {
-    prune_seen_add(&((struct gate *)arg)->seen, d);
+    prune_seen_add(&((struct gate_session *)arg)->gate->seen, d);
 }
 
 static void on_offered(void *arg, const struct deletion *message)
 {
-    prune_seen_add_offered(&((struct gate *)arg)->seen, message);
+    struct gate_session *s = arg;
+    prune_seen_add_offered(&s->gate->seen, message, s->changed_ms);
 }
 
 static void open_dovecot(struct gate_session *s, enum mail_way way)
@@ -343,7 +345,7 @@ static void open_dovecot(struct gate_session *s, enum mail_way way)
                                          .namespaces = &s->namespaces,
                                          .left_out = on_left_out,
                                          .offered = way == MAIL_TO_COPY ? on_offered : NULL,
-                                         .arg = s->gate});
+                                         .arg = s});
     enum status status = dsync_start(
         &s->relay.dsync, way == MAIL_REFILL ? DSYNC_REFILL : DSYNC_COPY, s->user, &m, NULL);
     if (status != OK) {
@@ -567,7 +569,7 @@ static enum mail_end admit(struct gate_session *s, const Mq__MailBegin *m)
 {
     uint64_t now_ms = uv_now(&s->gate->loop->uv);
     s->waits_ms = s->waits_ms != 0 ? s->waits_ms : now_ms;
-    enum mail_end end = s->gate->admit(s->gate, s->home, m, s->waits_ms);
+    enum mail_end end = s->gate->admit(s->gate, s->home, m, s->waits_ms, &s->changed_ms);
     if (end == MAIL_END_DONE && has_other_session(s, m->user, GATE_PRUNES)) {
         end = MAIL_END_AGAIN;
     }

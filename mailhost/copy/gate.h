@@ -48,9 +48,9 @@ struct gate {
     struct tls_context *const *tls;
     struct uplink *uplink;
     /* May the run of the store `from`, which waits since since_ms, begin? DONE: yes. AGAIN: ask
-     * again soon. */
+     * again soon. With DONE, *out_changed_ms is that of struct known_home. */
     enum mail_end (*admit)(struct gate *g, const char *from, const Mq__MailBegin *m,
-                           uint64_t since_ms);
+                           uint64_t since_ms, uint64_t *out_changed_ms);
     /* Something may have changed here. */
     void (*copied)(struct gate *g, const char *user, enum gate_change change);
     /* The mailbox has new files under its old UIDs, which the record cannot see. */

@@ -14,6 +14,11 @@
 
 enum seen_as { SEEN_DELETED, SEEN_OFFERED };
 
+struct seen_key {
+    struct uuid hash;
+    size_t first; /* of its ways */
+};
+
 struct prune_mailbox {
     struct dsync_mailbox box;
     enum prune_work work;
@@ -21,29 +26,29 @@ struct prune_mailbox {
 
 /* ---- what runs have named ---- */
 
-static struct uuid hash_of(const struct deletion *d)
+static struct seen_key key_of(enum seen_as as, const struct deletion *d, uint64_t seed)
 {
-    struct uuid hash;
+    struct seen_key k = {.first = as * PRUNE_SEEN_MAX + XXH3_64bits(d, sizeof(*d)) %
+                                                            (PRUNE_SEEN_MAX / SEEN_WAYS) *
+                                                            SEEN_WAYS};
     XXH128_canonical_t bytes;
-    XXH128_canonicalFromHash(&bytes, XXH3_128bits(d, sizeof(*d)));
-    memcpy(&hash, &bytes, sizeof(hash));
-    return hash;
+    XXH128_canonicalFromHash(&bytes, XXH3_128bits_withSeed(d, sizeof(*d), seed));
+    memcpy(&k.hash, &bytes, sizeof(k.hash));
+    return k;
 }
 
-static size_t first_way(enum seen_as as, const struct deletion *d)
+static bool was_seen(const struct prune_seen *s, struct seen_key k)
 {
-    return as * PRUNE_SEEN_MAX +
-           XXH3_64bits(d, sizeof(*d)) % (PRUNE_SEEN_MAX / SEEN_WAYS) * SEEN_WAYS;
-}
-
-static bool was_seen(const struct prune_seen *s, enum seen_as as, const struct deletion *d)
-{
-    struct uuid hash = hash_of(d);
     bool found = false;
-    for (size_t first = first_way(as, d), i = 0; s->slots != NULL && i < SEEN_WAYS; i++) {
-        found = found || uuid_equal(&s->slots[first + i], &hash);
+    for (size_t i = 0; s->slots != NULL && i < SEEN_WAYS; i++) {
+        found = found || uuid_equal(&s->slots[k.first + i], &k.hash);
     }
     return found;
+}
+
+static bool was_deleted(const struct prune_seen *s, const struct deletion *d)
+{
+    return was_seen(s, key_of(SEEN_DELETED, d, 0));
 }
 
 static bool has_slots(struct prune_seen *s)
@@ -52,17 +57,16 @@ static bool has_slots(struct prune_seen *s)
     return s->slots != NULL;
 }
 
-static void remember(struct prune_seen *s, enum seen_as as, const struct deletion *d)
+static void remember(struct prune_seen *s, struct seen_key k)
 {
-    if (!has_slots(s) || was_seen(s, as, d)) {
+    if (!has_slots(s) || was_seen(s, k)) {
         return;
     }
-    size_t first = first_way(as, d);
-    struct uuid *ways = s->slots + first;
+    struct uuid *ways = s->slots + k.first;
     memmove(ways + 1, ways, (SEEN_WAYS - 1) * sizeof(*ways));
-    ways[0] = hash_of(d);
+    ways[0] = k.hash;
     if (s->has_file) { /* if this fails, a restart forgets the entry */
-        (void)!pwrite(s->file, ways, SEEN_WAYS * sizeof(*ways), (off_t)(first * sizeof(*ways)));
+        (void)!pwrite(s->file, ways, SEEN_WAYS * sizeof(*ways), (off_t)(k.first * sizeof(*ways)));
     }
 }
 
@@ -82,12 +86,13 @@ enum status prune_seen_open(struct prune_seen *s, int directory)
 
 void prune_seen_add(struct prune_seen *s, const struct deletion *d)
 {
-    remember(s, SEEN_DELETED, d);
+    remember(s, key_of(SEEN_DELETED, d, 0));
 }
 
-void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message)
+void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message,
+                            uint64_t changed_ms)
 {
-    remember(s, SEEN_OFFERED, message);
+    remember(s, key_of(SEEN_OFFERED, message, changed_ms));
 }
 
 void prune_seen_deinit(struct prune_seen *s)
@@ -122,9 +127,8 @@ enum prune_work prune_judge(struct prune_plan *p, const struct prune_seen *seen,
     if (home == NULL && m->deleted_ms == 0) { /* UIDVALIDITY is a time in Dovecot */
         struct deletion d = {0};
         memcpy(&d.mailbox, m->guid.data, sizeof(d.mailbox));
-        return m->uidvalidity >= p->home_ms / 1000 && was_seen(seen, SEEN_DELETED, &d)
-                   ? PRUNE_UNREPORTED
-                   : PRUNE_NOTHING;
+        return m->uidvalidity >= p->home_ms / 1000 && was_deleted(seen, &d) ? PRUNE_UNREPORTED
+                                                                            : PRUNE_NOTHING;
     }
     if (home == NULL) {
         return m->deleted_ms <= p->bounds.deleted_ms ? PRUNE_FOLDER : PRUNE_NOTHING;
@@ -141,9 +145,10 @@ bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
     }
     struct bytes guid = {m->message->guid.data, m->message->guid.len};
     struct deletion d = {*mailbox, dsync_guid128(guid), m->message->uid};
-    return was_seen(seen, SEEN_DELETED, &d) ||
-           (work == PRUNE_FOLDER && was_seen(seen, SEEN_OFFERED, &d) &&
-            was_seen(seen, SEEN_DELETED, &(struct deletion){.mailbox = *mailbox}));
+    bool offered = was_seen(seen, key_of(SEEN_OFFERED, &d, p->changed_ms));
+    return (was_deleted(seen, &d) && (offered || !m->early)) ||
+           (work == PRUNE_FOLDER && offered &&
+            was_deleted(seen, &(struct deletion){.mailbox = *mailbox}));
 }
 
 /* ---- the steps ---- */
@@ -225,6 +230,7 @@ static void list_next(struct prune *p)
     memset(&p->uids, 0, sizeof(p->uids));
     p->record.mailbox = &current(p)->box.guid;
     p->record.surplus = current(p)->work != PRUNE_UNREPORTED ? p->plan.copy : NULL;
+    p->record.early_ms = p->plan.changed_ms;
     p->record.page = on_messages;
     p->record.done = on_listed;
     user_record_ask(&p->record);
@@ -238,6 +244,7 @@ static bool on_mailboxes(struct user_record *r, const Mq__QueryResult *result)
                      (home->next[0] != '\0' && home->stage != MOVE_WAITS) ||
                      home->repair != REPAIR_NONE;
     p->plan.home_ms = home != NULL && home->generation > 1 ? home->since_ms : 0;
+    p->plan.changed_ms = home != NULL ? home->changed_ms : 0;
     for (size_t i = 0; i < result->n_mailboxes; i++) {
         const Mq__Mailbox *m = result->mailboxes[i];
         struct prune_mailbox x = {.work = prune_judge(&p->plan, p->seen, m)};

@@ -16,6 +16,11 @@
  * same holds for a folder that is younger than the home. A deleted folder has no expunges. So its
  * message goes if one run has offered the message, and another has named the folder as deleted.
  *
+ * A message may also come and go before the home's first report of its mailbox (MessageRow.early).
+ * An expunge proves nothing then, because the home may have lost the message while it was a copy.
+ * So a run must have offered it, too. An offer counts only until the user's home changes in the
+ * record, by a move or a repair.
+ *
  * The file `seen` in the state directory keeps what runs have named across a restart. It is not
  * synced, since forgetting is safe: such a message then stays, and counts as stranded. */
 #ifndef MQ_MAILHOST_COPY_PRUNE_H
@@ -38,8 +43,9 @@ struct prune_bounds {    /* replicated times; zero: nothing is to be pruned */
 struct prune_plan {
     const char *home, *copy; /* stores; borrowed. All else but the bounds is zero at first */
     struct prune_bounds bounds;
-    uint64_t home_ms; /* when the home replaced another one; 0: it is the first */
-    bool waits;       /* nothing may go now */
+    uint64_t home_ms;    /* when the home replaced another one; 0: it is the first */
+    uint64_t changed_ms; /* Home.changed_ms */
+    bool waits;          /* nothing may go now */
 };
 
 enum prune_work {
@@ -94,7 +100,9 @@ void prune_moved(struct prune *p);
 enum status prune_seen_open(struct prune_seen *s, int directory);
 /* If there is no memory, the entry is dropped. */
 void prune_seen_add(struct prune_seen *s, const struct deletion *d);
-void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message);
+/* changed_ms: Home.changed_ms, as this feed knew it when the run began. */
+void prune_seen_add_offered(struct prune_seen *s, const struct deletion *message,
+                            uint64_t changed_ms);
 void prune_seen_deinit(struct prune_seen *s);
 
 #endif

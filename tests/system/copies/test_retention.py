@@ -196,6 +196,28 @@ def test_mail_that_came_and_went_between_two_reports_leaves_the_copy(sites, beij
     assert kept_at(shanghai) == 2
 
 
+@pytest.mark.seconds(25)
+def test_mail_that_came_and_went_before_its_folder_was_reported_leaves_the_copy(sites, beijing,
+                                                                                shanghai, cluster,
+                                                                                ledger):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, nodes=THREE_NODES,
+                feed={"dovecot.sweep_interval": "1s", "feed.lease_ttl": "2s"})
+    anna.gets_mail_by_lmtp(at=beijing)
+
+    stop_reports(sites, ledger, anna)
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} Work")
+    beijing.dovecot.adm(f"copy -u {ANNA} Work mailbox INBOX all")
+    sites.wait_until_equal(ANNA)
+    beijing.feed.crash()  # it may have read the folder for its next report
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox Work uid 2")
+    beijing.feed.start()
+    for node in cluster.nodes.values():
+        node.thaw()
+    sites.wait_until_equal(ANNA)
+    assert kept_at(shanghai) == 1
+
+
 @pytest.mark.parametrize("gate_crashes", [False, True])
 @pytest.mark.seconds(40)
 def test_a_deleted_folder_leaves_the_copy_with_mail_that_was_never_reported(sites, beijing,

@@ -3,8 +3,10 @@
 
 #include "tests/lib/check.h"
 
-#define DELETED 1000u /* the bounds */
-#define GAINED  2000u
+#define DELETED   1000u /* the bounds */
+#define GAINED    2000u
+#define CHANGED   500u /* the home */
+#define EARLY_UID 1u
 
 static struct prune_seen seen;
 static const struct uuid inbox = {{1}}, work = {{2}};
@@ -87,13 +89,14 @@ static void a_mailbox_is_judged_by_the_record(void)
 static bool takes(const struct uuid *mailbox, bool whole, uint32_t uid, const char *guid,
                   int64_t expunged_ms)
 {
-    const struct prune_plan p = {.bounds = {DELETED, GAINED}};
+    const struct prune_plan p = {.bounds = {DELETED, GAINED}, .changed_ms = CHANGED};
     Mq__Message m = MQ__MESSAGE__INIT;
     Mq__MessageRow row = MQ__MESSAGE_ROW__INIT;
     m.uid = uid;
     m.guid = (ProtobufCBinaryData){strlen(guid), (uint8_t *)(uintptr_t)guid};
     m.internal_date = expunged_ms;
     row.message = &m;
+    row.early = uid == EARLY_UID;
     row.expunged = expunged_ms != 0;
     return prune_takes(&p, &seen, mailbox, whole ? PRUNE_FOLDER : PRUNE_MESSAGES, &row);
 }
@@ -103,6 +106,21 @@ static void a_deletion_after_the_bound_waits_for_its_own_gains(void)
     CHECK(takes(&inbox, false, 7, "a", DELETED));
     CHECK(!takes(&inbox, false, 7, "a", DELETED + 1));
     CHECK(takes(&inbox, true, 7, "a", DELETED + 1)); /* a job expunges the mail of a folder */
+}
+
+static void an_early_message_goes_only_if_the_present_home_has_offered_it(void)
+{
+    struct deletion d = {inbox, dsync_guid128((struct bytes){(const uint8_t *)"a", 1}), EARLY_UID};
+    prune_seen_add(&seen, &d);
+    CHECK(!takes(&inbox, false, EARLY_UID, "a", 0));
+    prune_seen_add_offered(&seen, &d, CHANGED - 1);
+    CHECK(!takes(&inbox, false, EARLY_UID, "a", 0));
+    prune_seen_add_offered(&seen, &d, CHANGED);
+    CHECK(takes(&inbox, false, EARLY_UID, "a", 0));
+
+    d.mailbox = work; /* no run has named this one as expunged */
+    prune_seen_add_offered(&seen, &d, CHANGED);
+    CHECK(!takes(&work, false, EARLY_UID, "a", 0));
 }
 
 static void an_unreported_message_goes_only_if_a_run_has_named_it(void)
@@ -119,7 +137,7 @@ static void an_unreported_message_goes_only_if_a_run_has_named_it(void)
 
     /* The home has deleted the whole folder. */
     d.mailbox = work;
-    prune_seen_add_offered(&seen, &d);
+    prune_seen_add_offered(&seen, &d, CHANGED);
     CHECK(!takes(&work, true, 7, "abc", 0));
     prune_seen_add(&seen, &(struct deletion){.mailbox = work});
     CHECK(takes(&work, true, 7, "abc", 0));
@@ -149,6 +167,7 @@ CHECK_MAIN
 {
     RUN(a_mailbox_is_judged_by_the_record);
     RUN(a_deletion_after_the_bound_waits_for_its_own_gains);
+    RUN(an_early_message_goes_only_if_the_present_home_has_offered_it);
     RUN(an_unreported_message_goes_only_if_a_run_has_named_it);
     RUN(a_set_of_uids_has_ranges_and_an_end);
 }

@@ -1016,8 +1016,8 @@ static void a_message_that_never_arrives_gets_older_and_older(void)
 
 /* ---- what a copy must delete ---- */
 
-/* "A1 c3": the surplus of the copy. Capitals are expunged. */
-static const char *surplus(struct rig *r)
+/* "A1 c3": the surplus of the copy. Capitals are expunged, and "?" marks an early message. */
+static const char *surplus(struct rig *r, uint64_t early_ms)
 {
     static char text[100];
     uint8_t guid[16];
@@ -1029,6 +1029,7 @@ static const char *surplus(struct rig *r)
     q_messages.user = (char *)(uintptr_t) "ada";
     q_messages.mailbox = (ProtobufCBinaryData){sizeof(guid), guid};
     q_messages.expunged = true;
+    q_messages.early_ms = early_ms;
     q_messages.surplus = (char *)(uintptr_t) "copy";
     Mq__QueryResult *rows = rig_query(r, &q, &s);
     CHECK_OK(s);
@@ -1037,6 +1038,8 @@ static const char *surplus(struct rig *r)
         const Mq__MessageRow *m = rows->messages[i];
         n += (size_t)snprintf(text + n, sizeof(text) - n, "%s%c%u", i > 0 ? " " : "",
                               m->message->guid.data[0] | (m->expunged ? 0 : 0x20), m->message->uid);
+        n +=
+            (size_t)snprintf(text + n, sizeof(text) - n, "%s", m->early && !m->expunged ? "?" : "");
     }
     mq__query_result__free_unpacked(rows, NULL);
     return text;
@@ -1049,9 +1052,11 @@ static void the_record_names_what_the_home_has_deleted_until_the_copy_follows(vo
     CHECK_OK(report_said(&r, "home", "B2 C3"));
     CHECK_OK(report_said(&r, "copy", "A1 B2 C3 D4"));
     CHECK_OK(report_said(&r, "home", "C3"));
-    CHECK_STR_EQ(surplus(&r), "B2 d4"); /* A1 is older than the first report of the home */
+    CHECK_STR_EQ(surplus(&r, 0), "B2 d4"); /* A1 is older than the first report of the home */
+    CHECK_STR_EQ(surplus(&r, r.time_ms), "a1? B2 d4");
+    CHECK_STR_EQ(surplus(&r, r.time_ms + 1000), "B2 d4");
     CHECK_OK(report_said(&r, "copy", "A1 C3"));
-    CHECK_STR_EQ(surplus(&r), "");
+    CHECK_STR_EQ(surplus(&r, 0), "");
     rig_close(&r);
 }
 
@@ -1078,7 +1083,7 @@ static void a_copy_brings_no_released_deletion_back(void)
     CHECK_OK(rig_run(&r, &c));
     ticks_until_done(&r);
     CHECK_OK(report_said(&r, "copy", "A1"));
-    CHECK_STR_EQ(surplus(&r), "A1");
+    CHECK_STR_EQ(surplus(&r, 0), "A1");
     rig_close(&r);
 }
 
@@ -1092,10 +1097,10 @@ static void a_mailbox_that_the_home_has_deleted_stays_deleted_until_a_home_repor
     ticks_until_done(&r);
     CHECK_OK(report_said(&r, "copy", "A1 B2"));
     CHECK_STR_EQ(record(&r), "| copy 0");
-    CHECK_STR_EQ(surplus(&r), "A1 B2");
+    CHECK_STR_EQ(surplus(&r, 0), "A1 B2");
     CHECK_OK(report_said(&r, "home", "A1 B2"));
     CHECK_STR_EQ(record(&r), "A1:home,copy B2:home,copy | copy 2 home 2");
-    CHECK_STR_EQ(surplus(&r), "");
+    CHECK_STR_EQ(surplus(&r, 0), "");
     rig_close(&r);
 }
 
