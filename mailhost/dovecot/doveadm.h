@@ -6,9 +6,6 @@
 #include "mailhost/process/child.h"
 #include "proto/states.h"
 
-/* EX_NOHOST of sysexits.h: some mailbox does not exist, and nothing worse. */
-#define DOVEADM_EX_NOTFOUND 68
-
 /* user: NULL unless the question is about one user. file: has the users of a question about
  * several, or is -1. NO_MEMORY, as child_ask(). */
 enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_config *f,

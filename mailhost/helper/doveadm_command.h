@@ -16,6 +16,9 @@
 #include "base/buffer.h"
 #include "mailhost/base/feed_config.h"
 
+/* EX_NOHOST of sysexits.h: some mailbox or session does not exist, and nothing worse. */
+#define DOVEADM_EX_NOTFOUND 68
+
 #define USER_NAME_MAX              255u
 #define DOVEADM_SETTINGS_BYTES_MAX (256u * 1024u)
 #define STATUS_FIELDS              "guid uidvalidity uidnext highestmodseq messages"

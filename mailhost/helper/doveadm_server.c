@@ -120,6 +120,7 @@ bool doveadm_server_spawn(struct doveadm_server *s, const char *const *words, in
     size_t n = 0;
     int ends[2], status = -1;
     out[0] = '\0';
+    s->exit_code = -1;
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return false;
     }
@@ -133,7 +134,10 @@ bool doveadm_server_spawn(struct doveadm_server *s, const char *const *words, in
     }
     close(ends[0]);
     out[n] = '\0';
-    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
+    if (pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status)) {
+        s->exit_code = WEXITSTATUS(status);
+    }
+    return s->exit_code == 0;
 }
 
 /* A line is "TIME doveadm(USER)<PID><SESSION>: Error: TEXT", or has "Error: " before the prefix. */

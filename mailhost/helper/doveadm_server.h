@@ -40,6 +40,7 @@ struct doveadm_server {
     char base[FEED_PATH_MAX]; /* Dovecot's base_dir; empty: not known, or nothing listens there */
     enum dsync_end end;
     char why[DSYNC_WHY_MAX];
+    int exit_code;    /* of the last doveadm_server_spawn(); -1: it has none */
     bool logged;      /* Dovecot has told the reason only to its log */
     uint64_t sent_ms; /* wall clock; of the last command */
     size_t answer_n, value_at;

@@ -7,6 +7,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "mailhost/helper/doveadm_command.h"
+
 struct session {
     const char *user, *client;
     bool delivers;
@@ -66,8 +68,10 @@ bool drain_kick(struct doveadm_server *s)
         return doveadm_server_fail(s, DSYNC_FAILED, "doveadm who has failed");
     }
     for (struct session x; (line = strsep(&rest, "\n")) != NULL;) {
-        if (parse(line, &x) && !x.delivers && strcmp(x.user, s->user) == 0) {
-            (void)kick(s, &x, is_2_3); /* it fails if the session has ended meanwhile */
+        if (parse(line, &x) && !x.delivers && strcmp(x.user, s->user) == 0 &&
+            !kick(s, &x, is_2_3) &&
+            s->exit_code != DOVEADM_EX_NOTFOUND) { /* then the session has ended meanwhile */
+            return doveadm_server_fail(s, DSYNC_FAILED, "doveadm kick has failed");
         }
     }
     return true;
