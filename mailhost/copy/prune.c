@@ -11,6 +11,8 @@
 
 #define SEEN_WAYS  8u /* slots in which one entry may lie */
 #define SEEN_BYTES (2 * PRUNE_SEEN_MAX * sizeof(struct uuid))
+#define SEEN_EXACT sizeof(struct uuid) /* bytes of a hash that must be equal */
+#define SEEN_EVER  (SEEN_EXACT / 2)    /* with any changed_ms */
 
 enum seen_as { SEEN_DELETED, SEEN_OFFERED };
 
@@ -26,29 +28,33 @@ struct prune_mailbox {
 
 /* ---- what runs have named ---- */
 
-static struct seen_key key_of(enum seen_as as, const struct deletion *d, uint64_t seed)
+/* changed_ms affects only the second half of the hash. */
+static struct seen_key key_of(enum seen_as as, const struct deletion *d, uint64_t changed_ms)
 {
     struct seen_key k = {.first = as * PRUNE_SEEN_MAX + XXH3_64bits(d, sizeof(*d)) %
                                                             (PRUNE_SEEN_MAX / SEEN_WAYS) *
                                                             SEEN_WAYS};
+    XXH128_hash_t hash = XXH3_128bits(d, sizeof(*d));
     XXH128_canonical_t bytes;
-    XXH128_canonicalFromHash(&bytes, XXH3_128bits_withSeed(d, sizeof(*d), seed));
+    hash.low64 ^= changed_ms;
+    XXH128_canonicalFromHash(&bytes, hash);
     memcpy(&k.hash, &bytes, sizeof(k.hash));
     return k;
 }
 
-static bool was_seen(const struct prune_seen *s, struct seen_key k)
+/* size: SEEN_EXACT or SEEN_EVER. */
+static bool was_seen(const struct prune_seen *s, struct seen_key k, size_t size)
 {
     bool found = false;
     for (size_t i = 0; s->slots != NULL && i < SEEN_WAYS; i++) {
-        found = found || uuid_equal(&s->slots[k.first + i], &k.hash);
+        found = found || memcmp(&s->slots[k.first + i], &k.hash, size) == 0;
     }
     return found;
 }
 
 static bool was_deleted(const struct prune_seen *s, const struct deletion *d)
 {
-    return was_seen(s, key_of(SEEN_DELETED, d, 0));
+    return was_seen(s, key_of(SEEN_DELETED, d, 0), SEEN_EXACT);
 }
 
 static bool has_slots(struct prune_seen *s)
@@ -59,7 +65,7 @@ static bool has_slots(struct prune_seen *s)
 
 static void remember(struct prune_seen *s, struct seen_key k)
 {
-    if (!has_slots(s) || was_seen(s, k)) {
+    if (!has_slots(s) || was_seen(s, k, SEEN_EXACT)) {
         return;
     }
     struct uuid *ways = s->slots + k.first;
@@ -145,9 +151,9 @@ bool prune_takes(const struct prune_plan *p, const struct prune_seen *seen,
     }
     struct bytes guid = {m->message->guid.data, m->message->guid.len};
     struct deletion d = {*mailbox, dsync_guid128(guid), m->message->uid};
-    bool offered = was_seen(seen, key_of(SEEN_OFFERED, &d, p->changed_ms));
-    return (was_deleted(seen, &d) && (offered || !m->early)) ||
-           (work == PRUNE_FOLDER && offered &&
+    struct seen_key offer = key_of(SEEN_OFFERED, &d, p->changed_ms);
+    return (was_deleted(seen, &d) && (!m->early || was_seen(seen, offer, SEEN_EXACT))) ||
+           (work == PRUNE_FOLDER && was_seen(seen, offer, SEEN_EVER) &&
             was_deleted(seen, &(struct deletion){.mailbox = *mailbox}));
 }
 

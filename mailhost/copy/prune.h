@@ -18,8 +18,8 @@
  *
  * A message may also come and go before the home's first report of its mailbox (MessageRow.early).
  * An expunge proves nothing then, because the home may have lost the message while it was a copy.
- * So a run must have offered it, too. An offer counts only until the user's home changes in the
- * record, by a move or a repair.
+ * So a run must have offered it, too. For this rule an offer counts only until the user's home
+ * changes in the record, by a move or a repair.
  *
  * The file `seen` in the state directory keeps what runs have named across a restart. It is not
  * synced, since forgetting is safe: such a message then stays, and counts as stranded. */

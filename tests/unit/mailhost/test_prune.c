@@ -137,7 +137,7 @@ static void an_unreported_message_goes_only_if_a_run_has_named_it(void)
 
     /* The home has deleted the whole folder. */
     d.mailbox = work;
-    prune_seen_add_offered(&seen, &d, CHANGED);
+    prune_seen_add_offered(&seen, &d, CHANGED - 1); /* no run can offer it again */
     CHECK(!takes(&work, true, 7, "abc", 0));
     prune_seen_add(&seen, &(struct deletion){.mailbox = work});
     CHECK(takes(&work, true, 7, "abc", 0));
