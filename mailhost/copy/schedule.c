@@ -68,7 +68,7 @@ static void want_run(struct schedule *s, struct copy_user *u, enum copy_reason w
     }
 }
 
-void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms)
+static void mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms)
 {
     u->repeats = 0;
     u->behind_ms = u->behind_ms != 0 ? u->behind_ms : now_ms;
@@ -78,10 +78,16 @@ void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why
     want_run(s, u, why, now_ms + (why == COPY_FLAGS ? SCHEDULE_FLAGS_MS : 0), now_ms);
 }
 
+void schedule_mark(struct schedule *s, struct copy_user *u, enum copy_reason why, uint64_t now_ms)
+{
+    u->mail_waits |= why == COPY_CHANGED;
+    mark(s, u, why, now_ms);
+}
+
 void schedule_wake(struct schedule *s, struct copy_user *u, uint64_t now_ms)
 {
     u->rest_until_ms = 0;
-    schedule_mark(s, u, COPY_CHANGED, now_ms);
+    mark(s, u, COPY_CHANGED, now_ms);
 }
 
 static bool has_seen(const struct copy_user *u, uint64_t digest)
@@ -202,6 +208,7 @@ struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint6
     u->state = COPY_RUNS;
     u->agreed_ms = 0;
     u->again = false;
+    u->mail_waits &= out_run->repair.kind != REPAIR_NONE;
     u->digest = 0;
     s->runs++;
     s->long_runs += out_run->is_long;
@@ -240,7 +247,7 @@ static bool is_stuck(const struct copy_user *u)
 static struct schedule_step failed(struct schedule *s, struct copy_user *u, const struct run *r,
                                    uint64_t now_ms)
 {
-    bool has_mail = u->again && u->why == COPY_CHANGED;
+    bool has_mail = u->mail_waits || (u->again && u->why == COPY_CHANGED);
     if (r->began || r->probes) { /* a run without a state removes a probe that is left over */
         schedule_forget_state(u);
     }
@@ -261,7 +268,7 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
                                  .look = early,
                                  .problem = lasts ? PROBLEM_BEGINS : PROBLEM_STAYS,
                                  .cause = r->end};
-    if (r->repair.kind != REPAIR_NONE && r->end == MAIL_END_FAILED &&
+    if (r->repair.kind != REPAIR_NONE && (r->end == MAIL_END_FAILED || r->end == MAIL_END_UNSURE) &&
         ++u->repair_failures >= SCHEDULE_PROBLEM_FAILURES) {
         u->repair_ms = now_ms + patience_ms(u->repair_failures - 1);
         step.problem = PROBLEM_BEGINS;
@@ -305,6 +312,8 @@ static struct schedule_step copied(struct schedule *s, struct copy_user *u, cons
     } else if (r->end == MAIL_END_AGAIN && repeats < SCHEDULE_REPEATS_MAX) {
         schedule_mark(s, u, COPY_CHANGED, now_ms);
         u->repeats = repeats + 1;
+    } else if (is_stuck(u) && u->repair_ms > now_ms) {
+        want_run(s, u, COPY_CHANGED, u->repair_ms, now_ms);
     }
     if (r->prune.deleted_ms != 0 && u->deletions == DELETIONS_DUE) {
         struct schedule_step more = pruned(s, u, r, now_ms);

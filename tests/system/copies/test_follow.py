@@ -1,6 +1,7 @@
 """Each of two sites has a copy of the other's mail, and the copy follows its home."""
 import pytest
 
+from lib.cluster import THREE_NODES
 from lib.dovecot import versions
 from lib.wait import eventually
 
@@ -85,6 +86,21 @@ def test_copying_goes_on_after_a_crash_of_either_feed(sites, beijing, shanghai):
     beijing.feed.start()
     sites.wait_until_equal(ANNA)
     assert shanghai.dovecot.number(ANNA, "messages") == 46
+
+
+@pytest.mark.seconds(45)
+def test_new_mail_is_copied_while_a_repair_waits_for_the_nodes(sites, beijing, shanghai, cluster):
+    sites.start(ANNA, nodes=THREE_NODES)
+    beijing.dovecot.deliver(ANNA)
+    sites.wait_until_read_back(ANNA)
+
+    # The feed of the copy reaches only the node of its own site.
+    for node in cluster.nodes_at("shanghai"):
+        node.kill()
+    eventually(lambda: cluster.change(f"repair {ANNA}", confirm=ANNA), equals=None)
+    eventually(lambda: beijing.feed.events("copy.failed"))
+    beijing.dovecot.deliver(ANNA)
+    sites.wait_until_equal(ANNA)
 
 
 @pytest.mark.seconds(55)

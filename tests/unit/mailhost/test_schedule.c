@@ -381,6 +381,24 @@ static void the_home_undeletes_its_own_kept_mail_before_it_asks_the_copy(void)
     CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_RESTORE);
 }
 
+static void new_mail_is_copied_while_a_repair_waits_for_the_record(void)
+{
+    begin();
+    check(anna, (struct copy_facts){.ordered = {.kind = REPAIR_RESTORE, .ordered_ms = 5}});
+    mark(anna, COPY_CHANGED);
+    for (unsigned i = 0; i <= SCHEDULE_PROBLEM_FAILURES; i++) {
+        pass(SCHEDULE_PATIENCE_MAIL_MS);
+        CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_RESTORE);
+        end_run(anna, MAIL_END_UNSURE, false);
+    }
+    pass(SCHEDULE_PATIENCE_MAIL_MS);
+    CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_NONE);
+    end_run(anna, MAIL_END_DONE, true);
+    CHECK(next_run() == NULL);
+    pass(SCHEDULE_PATIENCE_MAIL_MS);
+    CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_RESTORE);
+}
+
 static void the_third_store_yields_to_the_partner_and_that_is_no_failure(void)
 {
     begin();
@@ -447,6 +465,7 @@ static void a_third_store_hides_no_difference_of_the_other_two(void)
 
 CHECK_MAIN
 {
+    RUN(new_mail_is_copied_while_a_repair_waits_for_the_record);
     RUN(the_third_store_yields_to_the_partner_and_that_is_no_failure);
     RUN(a_third_store_hides_no_difference_of_the_other_two);
     RUN(changes_during_a_run_lead_to_one_more);
