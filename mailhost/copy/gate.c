@@ -441,6 +441,10 @@ static void swap(struct gate_session *s, const struct stranded *x)
         session_over(s, MAIL_END_FAILED,
                      "the home did not send all messages of a mailbox; if one is damaged in both "
                      "stores, correct or delete it");
+    } else if (x->disputed) { /* the old mailbox may have the only sound text */
+        session_over(s, MAIL_END_FAILED,
+                     "the stores have different texts of a message; name the right one with "
+                     "clusterctl repair USER --good STORE");
     } else if (x->moved && !s->scan.unusable) {
         session_over(s, MAIL_END_AGAIN, ""); /* the work folder stays for the next try */
     } else {

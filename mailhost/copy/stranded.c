@@ -91,6 +91,7 @@ static void take_live_row(struct stranded *s, const Mq__MessageRow *m, struct by
     bool home_damaged = user_record_damaged(m, s->q.home) && !m->disputed;
     bool copy_damaged = !at_home && user_record_damaged(m, here) && !m->disputed;
     bool copy = user_record_has(m, here) && !copy_damaged, sound = home && !home_damaged;
+    s->disputed |= m->disputed && home && copy;
     if (sound && !copy && uid < s->q.copy_uidnext) {
         s->gap = true;
         know(s, NUMBERS(shape_of(m->message), 0), FACT_GAP, uid);
@@ -326,7 +327,7 @@ void stranded_find(struct stranded *s, const struct stranded_question *q)
     s->step = STRANDED_RECORD;
     s->q = *q;
     s->highest_uid = s->compared = s->damage_n = s->recorded = 0;
-    s->gap = s->unsure = s->unreported = s->moved = s->surplus_waits = false;
+    s->gap = s->unsure = s->unreported = s->disputed = s->moved = s->surplus_waits = false;
     s->failed = OK;
     memset(&s->uids, 0, sizeof(s->uids));
     memset(&s->surplus, 0, sizeof(s->surplus));

@@ -65,6 +65,7 @@ struct stranded {
     uint32_t compared;      /* how many were compared */
     bool unsure;            /* a message that the home may lack was left out */
     bool unreported;        /* the answer must wait until the copy has reported and read more */
+    bool disputed;          /* the stores have different texts of a message, and no right one */
     bool moved;             /* a message may have moved to where the copy lacks it */
     bool surplus_waits;     /* such a message was left out of `surplus` */
     /* A message of the home is damaged in the copy. Or the copy lacks it, and has given out its UID

@@ -253,6 +253,35 @@ def test_a_repair_replaces_no_sound_text(sites, beijing, shanghai, cluster, ledg
     assert_all_is_well(sites, ledger, ANNA)
 
 
+@pytest.mark.root
+@pytest.mark.seconds(45)
+def test_a_repair_that_nobody_has_ordered_settles_no_dispute(sites, beijing, shanghai, cluster,
+                                                             ledger):
+    anna = ledger.client(ANNA)
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES, mode="manual")
+    anna.gets_mail_by_lmtp(at=beijing, count=3)
+    sites.wait_until_read_back(ANNA)
+
+    # The text changes at home before any feed has read it. The copy also needs a refill.
+    for node in cluster.nodes.values():
+        node.freeze()
+    anna.gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: ledger.lost(shanghai), equals=[])
+    flip_a_byte(file_of(beijing, ANNA, 4))
+    for node in cluster.nodes.values():
+        node.thaw()
+    eventually(lambda: "it is not known which one is right" in damage(cluster))
+    file_of(shanghai, ANNA, 2).unlink()
+
+    # Mail at the copy makes the feed order a repair.
+    shanghai.dovecot.adm(f"save -u {ANNA}", input="Subject: stranded\n\nx\n")
+    anna.gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: "--good STORE" in cluster.findings()["MQ-COPY-USER"]["text"], seconds=120)
+    assert b".a dog" not in file_of(shanghai, ANNA, 4).read_bytes()
+    cluster.change(f"repair {ANNA} --good shanghai", confirm=ANNA)
+    assert_all_is_well(sites, ledger, ANNA)
+
+
 @pytest.mark.seconds(35)
 def test_a_move_during_a_repair_does_not_cost_the_sound_text(sites, beijing, shanghai, cluster,
                                                              ledger):
