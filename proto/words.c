@@ -273,8 +273,8 @@ static const struct problem_row {
      "the mail of this user is not copied to store %n: %u tries in a row failed: %n", LOOK_AT_COPY},
     {PROBLEM_COPY, CAUSE_OF_COPY(MAIL_END_DONE),
      "store %n lacks some mail of this user, although it was copied there",
-     "the copy has probably lost these messages: clusterctl repair USER --plan. The log of "
-     "Dovecot on both hosts names other reasons"},
+     "the copy has lost these messages, or a broken link has left a gap: clusterctl repair USER "
+     "--plan. The log of Dovecot on both hosts names other reasons"},
     {PROBLEM_COPY, CAUSE_OF_COPY(MAIL_END_NO_HOME),
      "the mail of this user is not copied, because the record does not know where its home is",
      "clusterctl failover USER --to STORE"},

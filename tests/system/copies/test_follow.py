@@ -1,4 +1,6 @@
 """Each of two sites has a copy of the other's mail, and the copy follows its home."""
+import base64
+
 import pytest
 
 from lib.cluster import THREE_NODES
@@ -101,6 +103,38 @@ def test_new_mail_is_copied_while_a_repair_waits_for_the_nodes(sites, beijing, s
     eventually(lambda: beijing.feed.events("copy.failed"))
     beijing.dovecot.deliver(ANNA)
     sites.wait_until_equal(ANNA)
+
+
+@pytest.mark.seconds(30)
+def test_a_gap_that_a_cut_run_has_left_is_named_and_repaired(sites, beijing, shanghai, cluster,
+                                                             link, lab):
+    def uids_at_the_copy():
+        return [int(uid) for uid, in shanghai.dovecot.fetch(ANNA, "uid")]
+
+    sites.start(ANNA, format="maildir", delay_ms=0)
+    beijing.dovecot.deliver(ANNA)
+    sites.wait_until_read_back(ANNA)
+
+    # The messages 2 and 4 have one GUID, so dsync saves both before the large one between them.
+    noise = base64.encodebytes(lab.random.randbytes(4_000_000)).decode()
+    beijing.feed.freeze()
+    beijing.dovecot.deliver(ANNA)
+    beijing.dovecot.adm(f"save -u {ANNA}", input=f"Subject: x\n\n{noise}")
+    beijing.dovecot.adm(f"copy -u {ANNA} INBOX mailbox INBOX uid 2")
+    link.command("rate 50000", "mail-beijing>mail-shanghai")
+    beijing.feed.thaw()
+    eventually(lambda: len(list(shanghai.dovecot.home(ANNA).glob("Maildir/???/*"))) >= 3)
+    link.cut("mail-beijing>mail-shanghai")
+    eventually(uids_at_the_copy, equals=[1, 2, 4])
+
+    link.command("rate 0", "mail-beijing>mail-shanghai")
+    link.heal()
+    cluster.change("config set copy.delay_max 8s", confirm="copy.delay_max")
+    eventually(lambda: "MAIL_ONCE" in cluster.findings())
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    sites.wait_until_equal(ANNA)
+    eventually(cluster.says_all_mail_is_twice)
 
 
 @pytest.mark.seconds(55)
