@@ -32,7 +32,12 @@ def test_prefer_refuses_nothing(sites, beijing, shanghai, cluster, ledger, full)
     eventually(lambda: said_by(shanghai)["of_partner"], equals=3)
 
     outside.gets_mail(LATER, at=beijing, count=8, size=400_000)  # half of them fit
-    waiting = [item["queue_id"] for item in beijing.postfix.queue()]
+    waiting = set()
+
+    def lists():  # one listing may miss a file that moves, or have it twice
+        waiting.update(item["queue_id"] for item in beijing.postfix.queue())
+        return len(waiting)
+    eventually(lists, equals=11)
 
     def unprotected():
         return sum(not (shadows.spool_of(shanghai) / f"partner.{id}").exists() for id in waiting)
@@ -85,7 +90,7 @@ def test_require_defers_and_loses_nothing(sites, beijing, shanghai, cluster, led
     beijing.postfix.log_file.write_text("")
     beijing.feed.start()
     eventually(lambda: answer(beijing, LATER), equals=250)
-    held = beijing.postfix.queue()[0]["queue_id"]
+    held = eventually(lambda: beijing.postfix.queue()[0]["queue_id"])
     eventually(lambda: beijing.postfix.tool("postsuper", "-h", held) or "held" in [
         row["step"] for row in cluster.ask(f"trace {held}")["steps"]])
     eventually(lambda: answer(beijing, LATER), equals=250)
