@@ -266,7 +266,7 @@ def test_a_repair_that_nobody_has_ordered_settles_no_dispute(sites, beijing, sha
     for node in cluster.nodes.values():
         node.freeze()
     anna.gets_mail_by_lmtp(at=beijing)
-    eventually(lambda: ledger.lost(shanghai), equals=[])
+    eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=4)  # IMAP leads home
     flip_a_byte(file_of(beijing, ANNA, 4))
     for node in cluster.nodes.values():
         node.thaw()
