@@ -247,6 +247,7 @@ static bool is_stuck(const struct copy_user *u)
 static struct schedule_step failed(struct schedule *s, struct copy_user *u, const struct run *r,
                                    uint64_t now_ms)
 {
+    u->mail_waits |= is_stuck(u) && r->repair.kind == REPAIR_NONE; /* this run was for that mail */
     bool has_mail = u->mail_waits || (u->again && u->why == COPY_CHANGED);
     if (r->began || r->probes) { /* a run without a state removes a probe that is left over */
         schedule_forget_state(u);

@@ -86,7 +86,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     enum copy_state state;
     enum copy_reason why; /* while it runs: that of the next run, if `again` */
     bool again;           /* the user has changed during its run */
-    bool mail_waits;      /* new mail has come, and only runs of a repair have begun since */
+    bool mail_waits;      /* new mail has come, and a repair delays its run */
     bool slow;            /* its last run took long */
     uint64_t digest;      /* of the last schedule_reported() during its run; 0: none */
     unsigned failures;

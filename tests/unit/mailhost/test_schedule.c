@@ -393,9 +393,15 @@ static void new_mail_is_copied_while_a_repair_waits_for_the_record(void)
     }
     pass(SCHEDULE_PATIENCE_MAIL_MS);
     CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_NONE);
+    end_run(anna, MAIL_END_LOST, false);
+    pass(SCHEDULE_PATIENCE_MAIL_MS);
+    CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_RESTORE);
+    end_run(anna, MAIL_END_UNSURE, false);
+    pass(SCHEDULE_PATIENCE_MAIL_MS);
+    CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_NONE);
     end_run(anna, MAIL_END_DONE, true);
     CHECK(next_run() == NULL);
-    pass(SCHEDULE_PATIENCE_MAIL_MS);
+    pass(SCHEDULE_PATIENCE_MAX_MS);
     CHECK(next_run() == anna && runs[0].repair.kind == REPAIR_RESTORE);
 }
 
