@@ -482,7 +482,11 @@ static void on_stranded(struct stranded *x, enum status status)
                 move_messages(s, DSYNC_REPLACE, x->uids.text);
                 break;
             case REPAIR_REFILL:
-                open_dovecot(s, MAIL_REFILL);
+                if (s->gate->disk_full) { /* the rest is for the mail of this store's own users */
+                    session_over(s, MAIL_END_DISK_FULL, "a refill needs room");
+                } else {
+                    open_dovecot(s, MAIL_REFILL);
+                }
                 break;
             case REPAIR_SCRUB:
                 session_over(s, MAIL_END_FAILED,

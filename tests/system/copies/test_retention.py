@@ -286,3 +286,24 @@ def test_a_full_disk_stops_the_copying_and_destroys_nothing(sites, beijing, shan
     anna.gets_mail_by_lmtp(at=beijing)
     repairs.assert_a_clean_end(sites, ANNA)
     eventually(cluster.says_all_mail_is_twice)
+
+
+@pytest.mark.root
+@pytest.mark.seconds(40)
+def test_a_repair_refills_no_mailbox_below_the_reserve(sites, beijing, shanghai, cluster, ledger,
+                                                       small_disk):
+    sites.start(ANNA, format="maildir", nodes=THREE_NODES, feed={"copy.disk_reserve": "10MB"})
+    ledger.client(ANNA).gets_mail_by_lmtp(at=beijing, count=3)
+    sites.wait_until_read_back(ANNA)
+    (small_disk / "ballast").write_bytes(bytes(12 << 20))
+    eventually(lambda: "MQ-COPY-DISK-FULL" in cluster.findings())
+
+    shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 2")
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: "a refill needs room" in str(shanghai.feed.events("gate.ended")))
+    eventually(lambda: "a disk of store shanghai is full" in cluster.details())
+    assert len(ledger.lost(shanghai)) == 1
+
+    (small_disk / "ballast").unlink()
+    repairs.assert_a_clean_end(sites, ANNA)
