@@ -444,7 +444,7 @@ static void swap(struct gate_session *s, const struct stranded *x)
     } else if (x->disputed) { /* the old mailbox may have the only sound text */
         session_over(s, MAIL_END_FAILED,
                      "the stores have different texts of a message; name the right one with "
-                     "clusterctl repair USER --good STORE");
+                     "clusterctl repair USER --good STORE --plan");
     } else if (x->moved && !s->scan.unusable) {
         session_over(s, MAIL_END_AGAIN, ""); /* the work folder stays for the next try */
     } else {
@@ -557,7 +557,7 @@ static void on_record(struct user_record *r, enum status status)
     if (!s->connected) {
         maybe_free(s);
     } else if (status != OK) {
-        session_over(s, MAIL_END_UNSURE, status_text(status));
+        session_over(s, MAIL_END_UNSURE, "no node answers the feed there (clusterctl feed list)");
     } else if (s->end != MAIL_END_DONE) {
         session_over(s, s->end, s->why);
     } else if (s->repair.kind != REPAIR_NONE && s->gate->config->names.separator == '\0') {

@@ -71,7 +71,10 @@ bool drain_kick(struct doveadm_server *s)
         if (parse(line, &x) && !x.delivers && strcmp(x.user, s->user) == 0 &&
             !kick(s, &x, is_2_3) &&
             s->exit_code != DOVEADM_EX_NOTFOUND) { /* then the session has ended meanwhile */
-            return doveadm_server_fail(s, DSYNC_FAILED, "doveadm kick has failed");
+            return doveadm_server_fail(
+                s, DSYNC_FAILED,
+                "doveadm kick has failed with exit code %d; try it by hand on that host",
+                s->exit_code);
         }
     }
     return true;

@@ -103,6 +103,7 @@ def test_new_mail_is_copied_while_a_repair_waits_for_the_nodes(sites, beijing, s
     eventually(lambda: beijing.feed.events("copy.failed"))
     beijing.dovecot.deliver(ANNA)
     sites.wait_until_equal(ANNA)
+    eventually(lambda: "(clusterctl feed list)" in cluster.findings()["MQ-COPY-USER"]["text"])
 
 
 @pytest.mark.seconds(30)
