@@ -62,7 +62,10 @@ static void judge_other_host(const Mq__HostShadows *own, struct queue_cover *c)
 
 struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site)
 {
-    struct queue_cover c = {COVER_PROMISED, 0, UINT64_MAX};
+    const Mq__Finding *mail = v->verdict != NULL ? v->verdict->mail : NULL;
+    struct queue_cover c = {.state = COVER_PROMISED,
+                            .protected_ms = UINT64_MAX,
+                            .copy_lags = mail != NULL && strcmp(mail->id, "MAIL_ONCE") == 0};
     bool any = false, found = false;
     for (size_t i = 0; i < v->n_feeds; i++) {
         const Mq__FeedStatus *f = v->feeds[i]->status;
@@ -92,6 +95,8 @@ void queue_cover_text(const struct queue_cover *c, struct sentence *out_s)
 {
     if (c->state == COVER_OFF) {
         sentence_add(out_s, "Queued mail has no copy");
+    } else if (c->state >= COVER_SO_FAR && c->copy_lags) {
+        sentence_add(out_s, "Shadows protect only new mail; older mail needs its copy");
     } else if (c->state == COVER_PROMISED) {
         sentence_add(out_s, "No accepted mail would be lost; APPEND and flags may");
     } else if (c->state == COVER_SO_FAR) {

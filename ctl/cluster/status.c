@@ -526,11 +526,11 @@ static void silent_hosts_show(const Mq__StatusView *v, struct screen *s)
         if (f->stopping && f->shadows->mode == SHADOWS_REQUIRE) {
             screen_line(s, "Postfix on %s answers all mail with 451 until its feed runs", f->host);
         } else if (cover.state == COVER_PROMISED) {
-            screen_line(s,
-                        "Shadows have all mail that %s accepted with require; no APPEND or flags",
-                        f->site);
+            screen_line(
+                s, "Shadows have all new mail that %s accepted with require; no APPEND or flags",
+                f->site);
         } else if (cover.protected_ms != 0) {
-            screen_line(s, "Shadows have the mail that %s has accepted until %s", f->site,
+            screen_line(s, "Shadows have the new mail that %s has accepted until %s", f->site,
                         time_format(cover.protected_ms, since));
         }
     }

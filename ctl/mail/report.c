@@ -381,7 +381,7 @@ static void summarize(struct report *r, unsigned gaps, uint64_t held)
         size_t n = strlen(r->s->summary);
         snprintf(r->s->summary + n, sizeof(r->s->summary) - n,
                  r->cover.state >= COVER_SO_FAR
-                     ? ". But shadows bring back the messages that came by Postfix"
+                     ? ". But shadows bring back the new messages that came by Postfix"
                      : ". Shadows may not have all of those that came by Postfix");
     }
     if (r->unplaced_messages > 0) {

@@ -216,7 +216,8 @@ static void show_cover(struct report *r)
                     "this is not true if somebody has changed [postfix] shadow on a host "
                     "while it was cut off");
     }
-    screen_line(r->s, "shadows do not cover IMAP APPEND, flags, and mail in maildrop");
+    screen_line(r->s,
+                "shadows do not cover IMAP APPEND, flags, maildrop, and mail that a copy has lost");
 }
 
 void report_queues_show(struct report *r)

@@ -47,3 +47,22 @@ def test_her_mail_is_replayed_and_no_deleted_mail(sites, beijing, shanghai, clus
     shadows.wait_until_replayed(shanghai)
     assert ledger.undeleted(shanghai) == []
     assert set(ledger.doubled(shanghai)) <= by_alias  # a listing may have caught it, too
+
+
+@pytest.mark.seconds(40)
+def test_status_promises_nothing_for_mail_that_a_copy_has_lost(sites, shanghai, cluster, ledger):
+    def promises():
+        return "No accepted mail would be lost" in cluster.details()
+
+    shadows.start(sites, ledger, False, ANNA, mode="manual")
+    ledger.client(ANNA).appends(at=sites.beijing)
+    sites.wait_until_read_back(ANNA)
+    eventually(promises)
+
+    cluster.change("config set copy.delay_max 8s", confirm="copy.delay_max")
+    shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 1")
+    eventually(lambda: "older mail needs its copy" in cluster.details())
+    assert not promises()
+    assert cluster.ask("metrics")["metrics"]["accepted_mail_protected"] == [{"value": None}]
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(promises)
