@@ -110,9 +110,9 @@ const struct command commands[] = {
          "(yellow, orange), 2 (red, no quorum, or no node answers) or 3 (the check itself "
          "failed: usage, configuration, certificate, version).\n\n"
          "--watch looks again each --interval and prints each look; with -o json each look is "
-         "one line. --exit-when-healthy ends when the cluster has been well for a second. It does "
-         "not wait for mail that exists at one site only. --timeout ends both. The exit code is "
-         "that of the last look.",
+         "one line. --exit-when-healthy ends when the cluster has been well for a second. It and "
+         "its exit code ignore the findings about mail and mail hosts. --timeout ends both. The "
+         "exit code is that of the last look.",
      .flags = {"nagios", "watch", "exit-when-healthy", "interval"},
      .marks = VIEW | TABLE,
      .examples = {{"status -v", "all findings, and the nodes of each site"},

@@ -197,7 +197,8 @@ enum status run_home_show(struct ctl *c)
                          "any mail",
                    u.user, u.home);
     if (u.repair != 0) {
-        screen_line(s, "a %s is under way for this user%s%s", words_repair(u.repair),
+        screen_line(s, "%s %s is under way for this user%s%s", u.undeletes ? "an" : "a",
+                    u.undeletes ? "undelete" : words_repair(u.repair),
                     u.repair_store[0] != '\0' ? ", with the store " : "", u.repair_store);
         screen_note(s, "to stop it: clusterctl switchover %s --to %s --plan",
                     text_word(u.user, "USER"), text_word(u.home, "STORE"));

@@ -37,6 +37,7 @@ struct folder {
     struct uuid guid;
     char name[NAME_SIZE];
     bool covered; /* by --folder */
+    uint64_t held;
     struct counts n;
 };
 
@@ -56,6 +57,9 @@ struct job {
     struct buffer folders; /* of these users, one user after the other */
     struct buffer changes; /* of the user at hand */
     struct counts all;
+    uint64_t held;             /* messages of `all` */
+    size_t losers;             /* users who get mail back */
+    const struct user *loser;  /* the last of them */
     unsigned covered, changed; /* folders */
     size_t left_out;           /* users whose INBOX was replaced */
     const char *left_out_user; /* the first of them; borrowed from `users` */
@@ -144,6 +148,7 @@ static enum status read_folders(void *arg, size_t number, Mq__QueryResult *first
             const Mq__Mailbox *m = p.page->mailboxes[i];
             struct folder f = {.user = u,
                                .covered = undelete_covers(&j->order, m->name),
+                               .held = m->held_messages,
                                .n.deleted = m->held_messages};
             if (m->guid.len == sizeof(f.guid)) {
                 memcpy(&f.guid, m->guid.data, sizeof(f.guid));
@@ -244,6 +249,11 @@ static void show_folder(struct job *j, struct screen *s, const struct folder *f)
     }
     j->all.deleted += n->deleted;
     j->all.moved_away += n->moved_away;
+    j->held += f->held;
+    if (f->user != j->loser && (n->deleted > 0 || (j->order.moved && n->moved_away > 0))) {
+        j->loser = f->user;
+        j->losers++;
+    }
     if (j->changed++ < FOLDERS_SHOWN) {
         screen_line(s,
                     "  %s, %s: %" PRIu64 " deleted, %" PRIu64 " moved away, %" PRIu64
@@ -333,17 +343,26 @@ static void describe(const struct job *j, struct screen *s)
     }
     screen_set(s, "since", json_time(j->order.since_ms));
     screen_set(s, "messages", json_count(back));
-    screen_summary(s, "%s, which %s lost since %s",
-                   COUNT(back, "message comes back", "messages come back"),
-                   COUNT(users, "user has", "users have"), moment_format(j->order.since_ms, since));
+    screen_summary(
+        s, "%s, which %s lost since %s", COUNT(back, "message comes back", "messages come back"),
+        COUNT(j->losers, "user has", "users have"), moment_format(j->order.since_ms, since));
     if (users > 0 && j->order.folder == 0) {
         screen_note(s, "deleted folders come back, too. Their mail may be missing from this count");
     } else if (users > 0 && j->covered == 0) {
-        screen_note(s, "the record has no folder of this name. Check it, unless it was deleted");
+        screen_note(
+            s,
+            "the record has no folder of this name. If it was deleted, its mail comes back, "
+            "but is not counted. Otherwise check the name");
     }
     screen_note(s,
-                "the command removes nothing. It brings only mail that a copy still keeps: 7 days, "
-                "unless [copy] retention says otherwise");
+                "the command removes nothing. It brings only mail that was copied, and that a copy "
+                "still keeps: 7 days, unless [copy] retention says otherwise");
+    if (j->held > 0) {
+        screen_note(s,
+                    "%s held, and an undelete does not end that. clusterctl repair brings held "
+                    "mail back, and ends it",
+                    COUNT(j->held, "message is", "messages are"));
+    }
     if (j->left_out > 0) {
         screen_note(s,
                     "%s nothing, because the INBOX was replaced; -o json lists all. Unless that "

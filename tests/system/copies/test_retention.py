@@ -154,9 +154,15 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
     home.replace_home(ANNA, lab.dir / "snapshot")
     beijing.feed.start()
     eventually(lambda: cluster.ask(f"home show {ANNA}")["messages_held"], equals=2)
+    plan = cluster.screen("undelete beijing --since 1h --plan")
+    assert "which 1 user has lost" in plan and "2 messages are held" in plan
     undelete(cluster, f"{ANNA} --since 1h")
     eventually(lambda: repairs.has_ended(cluster, ANNA), seconds=120)
     assert ledger.lost(beijing) == ledger.doubled(beijing) == ledger.lost(shanghai) == []
+    assert cluster.held_users() == {ANNA}
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    repairs.assert_a_clean_end(sites, ANNA)
+    eventually(cluster.held_users, equals=set())
 
 
 def stop_reports(sites, ledger, client):
