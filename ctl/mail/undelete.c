@@ -103,7 +103,7 @@ static void take_inbox(struct user *u, const Mq__Mailbox *m)
     for (size_t i = 0; i < m->n_stores; i++) {
         bool home = strcmp(m->stores[i]->store, u->home) == 0;
         at_home = at_home || home;
-        copied = copied || (!home && m->stores[i]->messages > 0);
+        copied = copied || (!home && m->stores[i]->messages + m->stores[i]->deleted > 0);
     }
     if (copied) {
         u->copy_inbox = m->uidvalidity;

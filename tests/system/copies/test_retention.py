@@ -165,6 +165,25 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
     eventually(cluster.held_users, equals=set())
 
 
+@pytest.mark.seconds(30)
+def test_undelete_gives_a_new_person_no_mail_of_a_removed_user(sites, beijing, cluster):
+    def recorded():
+        return [row["messages"] for row in cluster.ask(f"mailbox list {ANNA}")["mailboxes"]]
+
+    home = beijing.dovecot
+    sites.start(ANNA, "bo@beijing.test", nodes=THREE_NODES)
+    home.deliver(ANNA)
+    sites.wait_until_read_back(ANNA)
+    home.remove_user(ANNA)
+    eventually(lambda: not any(recorded()))
+
+    home.replace_home(ANNA, home.make_directory(home.dir / "new"))
+    home.add_user(ANNA)
+    home.deliver(ANNA)
+    eventually(lambda: any(recorded()))
+    assert cluster.ask("undelete beijing --since 1h --plan")["left_out"] == [ANNA]
+
+
 def stop_reports(sites, ledger, client):
     """Freezes the nodes. The visit that reports one more message then waits for them."""
     sites.wait_until_equal(ANNA)
