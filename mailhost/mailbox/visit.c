@@ -417,7 +417,11 @@ bool visit_box_differs(struct visit *v, const struct visit_box *b)
 static void count_gone(struct visit *v)
 {
     uint64_t inbox = feed_name_hash("INBOX");
-    v->judged_whole = !v->restores && !v->inbox_held;
+    v->judged_whole = !v->inbox_held;
+    /* While a restore brings a mailbox back, its work folder takes the mail out of another one. */
+    for (uint32_t i = 0; v->restores && i < v->user->mailboxes_n; i++) {
+        v->judged_whole &= !v->user->mailboxes[i].missed;
+    }
     for (uint32_t i = 0; v->judged_whole && i < v->user->mailboxes_n; i++) {
         const struct feed_mailbox *m = &v->user->mailboxes[i];
         if (m->present && !listed(v->boxes, v->boxes_n, &m->guid)) {

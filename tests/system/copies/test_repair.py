@@ -98,6 +98,22 @@ def lose_20_messages_and_get_10(sites, anna, full, lose):
     return old_mail
 
 
+@pytest.mark.seconds(35)
+def test_an_emptied_inbox_is_held_although_a_repair_waits(sites, beijing, shanghai, cluster, ledger,
+                                                          anna, full):
+    repairs.start(sites, ANNA, full, format="maildir")
+    anna.gets_mail_by_lmtp(at=beijing, count=40)
+    sites.wait_until_read_back(ANNA)
+    shanghai.feed.stop()
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    beijing.feed.wait_for_sweeps(3)  # a loss right after a delivery counts as the work of a client
+    beijing.loses_message_files(ANNA)
+    eventually(cluster.held_users, equals={ANNA})
+
+    shanghai.feed.start()
+    assert_all_is_well(sites, ledger)
+
+
 @pytest.mark.seconds(25)
 def test_restore_keeps_the_uids_although_clients_have_the_inbox_open(sites, beijing, cluster,
                                                                      ledger, anna, full):

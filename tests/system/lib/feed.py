@@ -2,10 +2,12 @@
 
 Each start of the Dovecot runs `mailfeed configure` first.
 """
+import re
 import shutil
 
 from lib.cluster import ini
 from lib.lab import Process, run
+from lib.wait import eventually
 
 
 class Feed(Process):
@@ -69,6 +71,12 @@ class Feed(Process):
     def crash(self):
         """Sends kill -9 to the feed alone. Its helper must notice that by itself."""
         self.kill(children=False)
+
+    def wait_for_sweeps(self, count):
+        def last_sweep():
+            return int((re.findall(r"event=feed\.status sweep=(\d+)", self.log()) or [0])[-1])
+        before = last_sweep()
+        eventually(lambda: last_sweep() >= before + count)
 
     def events(self, name):
         """Returns the lines of the log with this event."""

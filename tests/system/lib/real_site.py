@@ -221,10 +221,8 @@ class RealSite:
 
     def has_no_problem(self):
         """Waits for two more sweeps, in which the feed must not complain."""
-        def last_sweep(log):
-            return int((re.findall(r"event=feed\.status sweep=(\d+)", log) or [0])[-1])
         before = self.feed.log()
-        eventually(lambda: last_sweep(self.feed.log()) >= last_sweep(before) + 2)
+        self.feed.wait_for_sweeps(2)
         complaint = COMPLAINT.search(self.feed.log(), len(before))
         assert not complaint, complaint[0]
 
