@@ -78,6 +78,11 @@ static struct folder_name staged_name(const struct doveadm_server *s, const stru
     return joined(prefix, folder);
 }
 
+static struct folder_name restore_name(const struct doveadm_server *s, const struct dsync_order *o)
+{
+    return staged_name(s, o, joined(WORK_FOLDER, hex(&o->mailbox.guid).text).text);
+}
+
 /* ---- questions ---- */
 
 /* The first value of the answer; empty: the command has failed. */
@@ -142,11 +147,15 @@ bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct 
 
 /* ---- single steps ---- */
 
+/* Other commands make Dovecot log an error. Only for a pattern it looks whether a folder exists. */
+static bool is_listed(struct doveadm_server *s, const char *name)
+{
+    return ask(s, WORDS("mailbox list", "--", joined(name, "%").text)).text[0] != '\0';
+}
+
 static void remove_named(struct doveadm_server *s, struct folder_name name)
 {
-    /* Ask first, or Dovecot logs an error. Only for a pattern it looks whether the folder
-     * exists. */
-    if (ask(s, WORDS("mailbox list", "--", joined(name.text, "%").text)).text[0] != '\0') {
+    if (is_listed(s, name.text)) {
         (void)RUN(s, "mailbox delete", "--", name.text);
     }
 }
@@ -293,7 +302,9 @@ static bool replace(struct doveadm_server *s, const struct dsync_order *o, const
     if (strcmp(name, "INBOX") == 0 && maildir_exists(path.text)) {
         return replace_maildir(s, staged, path.text);
     }
-    if (status_of(s, "guid", name).text[0] != '\0' && !RUN(s, "mailbox delete", "-e", "--", name)) {
+    /* A deleted mailbox with folders below it may still answer with its GUID. */
+    if (status_of(s, "messages", name).text[0] != '\0' &&
+        !RUN(s, "mailbox delete", "-e", "--", name)) {
         return false;
     }
     if (RUN(s, "mailbox rename", "--", staged, name)) {
@@ -333,6 +344,9 @@ bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o)
                          "--", staged.text);
 }
 
+static bool salvage_restore(struct doveadm_server *s, const struct dsync_order *o,
+                            const char *refilled);
+
 /* The folder gets its GUID even if it did not exist. Dovecot remembers deleted GUIDs, and dsync
  * never makes such a folder again. */
 bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
@@ -341,7 +355,7 @@ bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, con
 {
     const struct dsync_mailbox *m = &o->mailbox;
     struct folder_name name, staged = staged_name(s, o, WORK_REFILL);
-    if (!work_folder_find(s, &m->source, &name)) {
+    if (!salvage_restore(s, o, staged.text) || !work_folder_find(s, &m->source, &name)) {
         return false;
     }
     bool exists = name.text[0] != '\0';
@@ -495,17 +509,39 @@ static bool is_empty(struct doveadm_server *s, const char *staged)
            doveadm_server_value(s) != NULL && doveadm_server_value(s) == NULL;
 }
 
-/* The old home may bring the mailbox back, so this folder needs a GUID that is not like its own. */
-static bool make_ordinary(struct doveadm_server *s, const char *staged, struct uuid guid)
+/* The mailbox may come back, so its work folder needs a GUID that is not like its own. */
+static struct word unlike(struct uuid guid)
 {
-    struct folder_name name;
     XXH128_hash_t other = XXH3_128bits(&guid, sizeof(guid));
     memcpy(&guid, &other, sizeof(guid));
+    return hex(&guid);
+}
+
+/* The work folder goes if it is empty, and otherwise becomes a folder of the user. */
+static bool dissolve(struct doveadm_server *s, const char *staged, struct word guid)
+{
+    struct folder_name name;
+    if (is_empty(s, staged)) {
+        (void)RUN(s, "mailbox delete", "-e", "--", staged);
+        return true;
+    }
     text_format(name.text, sizeof(name.text), "%.*sRecovered-%.8s",
-                (int)(strstr(staged, WORK_REFILL) - staged), staged, hex(&guid).text);
-    return RUN(s, "mailbox update", "--mailbox-guid", hex(&guid).text, "--", staged) &&
+                (int)(strstr(staged, WORK_FOLDER) - staged), staged, guid.text);
+    return RUN(s, "mailbox update", "--mailbox-guid", guid.text, "--", staged) &&
            RUN(s, "mailbox subscribe", "--", name.text) &&
            RUN(s, "mailbox rename", "--", staged, name.text);
+}
+
+/* This store was the home, and a failover has cut its restore short. That work folder has the GUID
+ * of the mailbox, and may have new mail that exists nowhere else. */
+static bool salvage_restore(struct doveadm_server *s, const struct dsync_order *o,
+                            const char *refilled)
+{
+    struct folder_name left = restore_name(s, o);
+    struct word guid = unlike(o->mailbox.staged);
+    return !is_listed(s, left.text) ||
+           (RUN(s, "mailbox update", "--mailbox-guid", guid.text, "--", left.text) &&
+            drop_doubles(s, refilled, left.text) && dissolve(s, left.text, guid));
 }
 
 /* dsync does not copy a work folder, and a later repair would remove this one. */
@@ -522,11 +558,7 @@ bool work_folder_salvage(struct doveadm_server *s, const char *name)
         !move_what_it_lacks(s, mailbox.text, name, guid) && s->lost) {
         return false;
     }
-    if (!is_empty(s, name)) {
-        return make_ordinary(s, name, guid);
-    }
-    (void)RUN(s, "mailbox delete", "-e", "--", name);
-    return true;
+    return dissolve(s, name, unlike(guid));
 }
 
 static bool put_in_place(struct doveadm_server *s, const struct dsync_order *o, const char *staged,
@@ -564,9 +596,8 @@ bool work_folder_restore(struct doveadm_server *s, const struct dsync_order *o,
                          bool (*pull)(struct doveadm_server *s, const struct dsync_order *o))
 {
     const struct dsync_mailbox *m = &o->mailbox;
-    struct folder_name name,
-        staged = staged_name(s, o, joined(WORK_FOLDER, hex(&m->guid).text).text),
-        scripts = work_folder_name(o, WORK_SCRIPTS);
+    struct folder_name name, staged = restore_name(s, o),
+                             scripts = work_folder_name(o, WORK_SCRIPTS);
     bool inbox = strcmp(m->name, "INBOX") == 0;
     if (!work_folder_find(s, &m->guid, &name)) {
         return false;

@@ -42,7 +42,8 @@ bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, con
 /* At the copy: makes WORK_REFILL with the GUID `staged`. One that has this GUID stays as it is. */
 bool work_folder_stage(struct doveadm_server *s, const struct dsync_order *o);
 /* At the copy: WORK_REFILL takes the place of the mailbox, which give_up() empties. The mailbox
- * must have no other messages than these. */
+ * must have no other messages than these. If an unfinished work_folder_restore() of this mailbox
+ * has left other mail here, that mail gets the folder Recovered-NUMBER. */
 bool work_folder_swap(struct doveadm_server *s, const struct dsync_order *o, const char *uids,
                       bool (*give_up)(struct doveadm_server *s, const struct dsync_order *o,
                                       const char *uids));

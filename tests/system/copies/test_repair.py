@@ -98,6 +98,60 @@ def lose_20_messages_and_get_10(sites, anna, full, lose):
     return old_mail
 
 
+@pytest.mark.seconds(30)
+def test_restore_takes_a_name_that_has_only_folders_below_it(sites, beijing, cluster, ledger, anna,
+                                                             full):
+    repairs.start(sites, ANNA, full, format="sdbox")
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} Work")
+    anna.moves(anna.gets_mail_by_lmtp(at=beijing, count=3)[:2], to="Work", at=beijing)
+    sites.wait_until_read_back(ANNA)
+
+    # A restore that is killed may leave this, too.
+    beijing.feed.crash()
+    lose_disk(beijing)
+    anna.gets_mail_by_lmtp(at=beijing)
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} Work Work/New")
+    beijing.dovecot.adm(f"mailbox status -u {ANNA} guid Work")
+    beijing.dovecot.adm(f"mailbox delete -e -u {ANNA} Work")
+    beijing.feed.start()
+    eventually(lambda: "repair" in cluster.details())
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    assert_all_is_well(sites, ledger)
+
+
+@pytest.mark.parametrize("folder", ["INBOX", "Work"])
+@pytest.mark.seconds(50)
+def test_a_failover_during_a_restore_leaves_no_mail_in_the_work_folder(
+        sites, beijing, shanghai, cluster, ledger, anna, full, folder):
+    home = beijing.dovecot
+    repairs.start(sites, ANNA, full, format="maildir")
+    anna.moves(anna.gets_mail_by_lmtp(at=beijing, count=6)[:3], to="Work", at=beijing)
+    sites.wait_until_read_back(ANNA)
+    guid = home.adm(f"mailbox status -u {ANNA} guid {folder}").split("=")[1].strip()
+    work = repairs.WORK_FOLDER + guid
+
+    # The restore has filled its work folder, and has added the new mail. Then the host fails.
+    beijing.feed.crash()
+    lose_disk(beijing)
+    anna.gets_mail_by_lmtp(at=beijing, count=2)
+    home.adm(f"mailbox create -u {ANNA} -g {guid} {work}")
+    old = shanghai.dovecot.home(ANNA) / "Maildir" / ("" if folder == "INBOX" else ".Work")
+    run_program("cp", "-a", *old.glob("cur/*"), *old.glob("new/*"),
+                home.home(ANNA) / f"Maildir/.{work}/cur")
+    home.adm(f"move -u {ANNA} {work} mailbox INBOX all")
+    cluster.change("failover beijing --to shanghai --old-host-is-off killed --no-wait", "beijing")
+    eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
+
+    def repaired():
+        if repairs.has_ended(cluster, ANNA) and ledger.lost(shanghai):
+            cluster.ctl(f"repair {ANNA} --confirm {ANNA} --reason test")
+        return ledger.lost(shanghai) == []
+    beijing.feed.start()
+    eventually(repaired, seconds=120)
+    assert_all_is_well(sites, ledger)
+    assert ledger.doubled(shanghai) == []
+
+
 @pytest.mark.seconds(35)
 def test_an_emptied_inbox_is_held_although_a_repair_waits(sites, beijing, shanghai, cluster, ledger,
                                                           anna, full):
