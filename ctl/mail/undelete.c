@@ -26,6 +26,7 @@ struct user {
     uint32_t shard; /* or BURST_BY_USER */
     uint64_t generation;
     uint32_t home_inbox, copy_inbox; /* UIDVALIDITY: of one without a copy, and of one with */
+    uint32_t removed_inbox;          /* the same of one that went with its user */
 };
 
 struct counts { /* messages since the moment */
@@ -57,12 +58,12 @@ struct job {
     struct buffer folders; /* of these users, one user after the other */
     struct buffer changes; /* of the user at hand */
     struct counts all;
-    uint64_t held;             /* messages of `all` */
-    size_t losers;             /* users who get mail back */
-    const struct user *loser;  /* the last of them */
-    unsigned covered, changed; /* folders */
-    size_t left_out;           /* users whose INBOX was replaced */
-    const char *left_out_user; /* the first of them; borrowed from `users` */
+    uint64_t held;                    /* messages of `all` */
+    size_t losers;                    /* users who get mail back */
+    const struct user *loser;         /* the last of them */
+    unsigned covered, changed;        /* folders */
+    size_t left_out;                  /* users whose INBOX was replaced */
+    const struct user *left_out_user; /* the first of them */
 };
 
 static enum status append(struct job *j, struct buffer *list, const void *item, size_t size)
@@ -99,22 +100,36 @@ static bool would_cancel(const struct undelete *order, const Mq__Home *h)
  * UIDVALIDITY is a time in Dovecot. */
 static void take_inbox(struct user *u, const Mq__Mailbox *m)
 {
-    bool at_home = false, copied = false;
+    bool at_home = false, copied = false, deleted = false;
     for (size_t i = 0; i < m->n_stores; i++) {
         bool home = strcmp(m->stores[i]->store, u->home) == 0;
         at_home = at_home || home;
-        copied = copied || (!home && m->stores[i]->messages + m->stores[i]->deleted > 0);
+        copied = copied || (!home && m->stores[i]->messages > 0);
+        deleted = deleted || m->stores[i]->deleted > 0;
     }
     if (copied) {
         u->copy_inbox = m->uidvalidity;
     } else if (at_home && m->uidvalidity > u->home_inbox) {
         u->home_inbox = m->uidvalidity;
+    } else if (!at_home && deleted) {
+        u->removed_inbox = m->uidvalidity;
     }
 }
 
 static bool is_replaced(const struct user *u)
 {
     return u->copy_inbox != 0 && u->copy_inbox <= u->home_inbox;
+}
+
+static bool was_removed(const struct user *u)
+{
+    return u->removed_inbox != 0 && u->removed_inbox <= u->home_inbox;
+}
+
+/* A user who was removed and made again gets the old mail only if the operator names that user. */
+static bool is_left_out(const struct job *j, const struct user *u)
+{
+    return is_replaced(u) || (j->store != NULL && was_removed(u));
 }
 
 static enum status read_folders(void *arg, size_t number, Mq__QueryResult *first)
@@ -160,10 +175,13 @@ static enum status read_folders(void *arg, size_t number, Mq__QueryResult *first
             }
         }
     }
-    if (is_replaced(u)) {
+    if (is_left_out(j, u)) {
         json_array_append_new(json_object_get(j->s->data, "left_out"), json_text(u->name));
-        j->left_out_user = j->left_out++ == 0 ? u->name : j->left_out_user;
+        j->left_out_user = j->left_out++ == 0 ? u : j->left_out_user;
         j->folders.size = size_before;
+    } else if (was_removed(u)) {
+        screen_note(j->s, "%s was removed and made again. Stop here if that is a new person",
+                    text_word(u->name, "USER"));
     }
     return pages_end(&p);
 }
@@ -364,11 +382,13 @@ static void describe(const struct job *j, struct screen *s)
                     COUNT(j->held, "message is", "messages are"));
     }
     if (j->left_out > 0) {
+        bool repairs = is_replaced(j->left_out_user);
         screen_note(s,
                     "%s nothing, because the INBOX was replaced; -o json lists all. Unless that "
-                    "is a new person under an old name: clusterctl repair %s --plan",
-                    COUNT(j->left_out, "user gets", "users get"),
-                    text_word(j->left_out_user, "USER"));
+                    "is a new person under an old name: clusterctl %s %s %s",
+                    COUNT(j->left_out, "user gets", "users get"), repairs ? "repair" : "undelete",
+                    text_word(j->left_out_user->name, "USER"),
+                    repairs ? "--plan" : "--since TIME --plan");
     }
     if (j->all.moved_away > 0 && !j->order.moved) {
         screen_note(s, "%s only moved. With --moved the old folder gets such mail back, too",
@@ -395,7 +415,7 @@ static enum status make(struct plan *p, void *arg)
     for (size_t i = 0; i < n; i++) {
         plan_add_text(p, users[i].name);
         plan_add_number(p, users[i].generation);
-        plan_add_number(p, is_replaced(&users[i]));
+        plan_add_number(p, is_left_out(j, &users[i]));
     }
     if (status == OK) {
         describe(j, p->s);
@@ -429,7 +449,7 @@ static enum status apply(struct plan *p, void *arg)
     body.undelete = &order;
     body.reason = (char *)(uintptr_t)j->c->arguments.options.reason;
     for (size_t i = 0; b.status == OK && i < n; i++) {
-        if (is_replaced(&users[i])) {
+        if (is_left_out(j, &users[i])) {
             continue;
         }
         body.user = users[i].name;

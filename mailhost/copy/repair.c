@@ -140,10 +140,7 @@ void repair_scan_mailbox(struct repair_scan *s, const struct repair_progress *p,
     }
     if (strcmp(m->name, "INBOX") == 0 && (home != NULL || copy != NULL)) {
         *(home != NULL ? &s->inbox : &s->stray) = describe(m, copy);
-        if (home == NULL) {
-            s->stray_deleted = m->deleted_ms != 0;
-            s->stray.messages += copy->deleted; /* all of them, after the user was removed */
-        }
+        s->stray_deleted = home == NULL ? m->deleted_ms != 0 : s->stray_deleted;
     }
     if (uuid_zero(&s->mailbox.guid) && is_behind(m->guid.data, &p->after) &&
         has_work(s, p, m, home, copy)) {

@@ -166,7 +166,7 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
 
 
 @pytest.mark.seconds(30)
-def test_undelete_gives_a_new_person_no_mail_of_a_removed_user(sites, beijing, cluster):
+def test_undelete_of_a_store_leaves_out_a_removed_user(sites, beijing, cluster):
     def recorded():
         return [row["messages"] for row in cluster.ask(f"mailbox list {ANNA}")["mailboxes"]]
 
@@ -182,6 +182,13 @@ def test_undelete_gives_a_new_person_no_mail_of_a_removed_user(sites, beijing, c
     home.deliver(ANNA)
     eventually(lambda: any(recorded()))
     assert cluster.ask("undelete beijing --since 1h --plan")["left_out"] == [ANNA]
+    assert f"undelete {ANNA} --since" in cluster.screen("undelete beijing --since 1h --plan")
+
+    # It is the same person after all.
+    assert "removed and made again" in cluster.screen(f"undelete {ANNA} --since 1h --plan")
+    undelete(cluster, f"{ANNA} --since 1h")
+    repairs.assert_a_clean_end(sites, ANNA)
+    assert home.number(ANNA, "messages") == 2
 
 
 def stop_reports(sites, ledger, client):
