@@ -378,8 +378,10 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 
 static void ask_record(struct gate_session *s)
 {
-    s->scan = (struct repair_scan){
-        .home = s->home, .copy = s->gate->config->store, .lacks_folders = s->lacks_folders};
+    s->scan = (struct repair_scan){.home = s->home,
+                                   .copy = s->gate->config->store,
+                                   .disk_full = s->gate->disk_full,
+                                   .lacks_folders = s->lacks_folders};
     s->state = GATE_ASKS;
     user_record_ask(&s->record);
 }
@@ -482,7 +484,7 @@ static void on_stranded(struct stranded *x, enum status status)
                 move_messages(s, DSYNC_REPLACE, x->uids.text);
                 break;
             case REPAIR_REFILL:
-                if (s->gate->disk_full) { /* the rest is for the mail of this store's own users */
+                if (s->scan.disk_full) { /* the rest is for the mail of this store's own users */
                     session_over(s, MAIL_END_DISK_FULL, "a refill needs room");
                 } else {
                     open_dovecot(s, MAIL_REFILL);

@@ -224,7 +224,8 @@ enum repair_work repair_judge(const struct repair_scan *s, struct repair_compari
     if (!undeletes(p) && !c.gap && !s->unusable && c.surplus && p->step == REPAIR_TIDY) {
         return REPAIR_DROP;
     }
-    bool later = c.moved && p->step == REPAIR_MESSAGES; /* TIDY follows a run to the copy */
+    /* TIDY follows a run to the copy. A refill that waits for room must not delay stranded mail. */
+    bool later = (c.moved || s->disk_full) && p->step == REPAIR_MESSAGES;
     bool refills = !undeletes(p) && (s->unusable || (c.gap && !later));
     if (refills && s->unscrubbed) {
         return REPAIR_SCRUB;

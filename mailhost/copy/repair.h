@@ -57,6 +57,7 @@ struct repair_progress repair_decode(const Mq__MailRepair *m);
 /* One pass of the gate over the user's mailboxes in the record, in the order of their GUIDs. */
 struct repair_scan {
     const char *home, *copy;      /* stores; borrowed */
+    bool disk_full;               /* of the copy */
     bool lacks_folders;           /* see MailBegin. All else is zero at first */
     uint64_t record_ms;           /* replicated time of the first page */
     struct dsync_mailbox mailbox; /* the first that the step has work for; no GUID: none */

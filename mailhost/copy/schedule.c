@@ -264,7 +264,8 @@ static struct schedule_step failed(struct schedule *s, struct copy_user *u, cons
         (r->end == MAIL_END_NO_USER || r->end == MAIL_END_NO_HOME) && u->looked_ms < u->failed_ms;
     /* The first report of the other store may make that one the home. */
     bool unsettled = r->end == MAIL_END_NO_HOME && now_ms < u->failed_ms + SCHEDULE_SETTLE_MS;
-    bool lasts = u->failures >= SCHEDULE_PROBLEM_FAILURES && !is_stuck(u) && !early && !unsettled;
+    bool lasts = u->failures >= SCHEDULE_PROBLEM_FAILURES && !early && !unsettled &&
+                 (!is_stuck(u) || r->end == MAIL_END_DISK_FULL);
     struct schedule_step step = {.read = reads && r->end == MAIL_END_FAILED,
                                  .look = early,
                                  .problem = lasts ? PROBLEM_BEGINS : PROBLEM_STAYS,

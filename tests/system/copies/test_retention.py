@@ -324,18 +324,25 @@ def test_a_full_disk_stops_the_copying_and_destroys_nothing(sites, beijing, shan
 @pytest.mark.seconds(40)
 def test_a_repair_refills_no_mailbox_below_the_reserve(sites, beijing, shanghai, cluster, ledger,
                                                        small_disk):
+    home, copy = beijing.dovecot, shanghai.dovecot
     sites.start(ANNA, format="maildir", nodes=THREE_NODES, feed={"copy.disk_reserve": "10MB"})
-    ledger.client(ANNA).gets_mail_by_lmtp(at=beijing, count=3)
+    anna = ledger.client(ANNA)
+    anna.moves(anna.gets_mail_by_lmtp(at=beijing, count=6)[3:], to="Work", at=beijing)
+    anna.gets_mail_by_lmtp(at=beijing)
     sites.wait_until_read_back(ANNA)
     (small_disk / "ballast").write_bytes(bytes(12 << 20))
     eventually(lambda: "MQ-COPY-DISK-FULL" in cluster.findings())
 
-    shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 2")
-    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+    # Each folder of the copy has a gap, and a message that must go home in spite of the disk.
+    for folder in ("INBOX", "Work"):
+        copy.adm(f"expunge -u {ANNA} mailbox {folder} uid 2")
+        copy.adm(f"save -u {ANNA} -m {folder}", input=f"Subject: stranded in {folder}\n\nx\n")
+    shanghai.feed.wait_for_sweeps(2)
     cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(lambda: len(home.fetch(ANNA, "uid", "subject stranded")), equals=2)
     eventually(lambda: "a refill needs room" in str(shanghai.feed.events("gate.ended")))
     eventually(lambda: "a disk of store shanghai is full" in cluster.details())
-    assert len(ledger.lost(shanghai)) == 1
+    assert len(ledger.lost(shanghai)) == 2
 
     (small_disk / "ballast").unlink()
     repairs.assert_a_clean_end(sites, ANNA)
