@@ -91,11 +91,16 @@ struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site)
     return c;
 }
 
+static bool covers_new_mail_only(const struct queue_cover *c)
+{
+    return c->state >= COVER_SO_FAR && c->copy_lags;
+}
+
 void queue_cover_text(const struct queue_cover *c, struct sentence *out_s)
 {
     if (c->state == COVER_OFF) {
         sentence_add(out_s, "Queued mail has no copy");
-    } else if (c->state >= COVER_SO_FAR && c->copy_lags) {
+    } else if (covers_new_mail_only(c)) {
         sentence_add(out_s, "Shadows protect only new mail; older mail needs its copy");
     } else if (c->state == COVER_PROMISED) {
         sentence_add(out_s, "No accepted mail would be lost; APPEND and flags may");
@@ -111,8 +116,8 @@ void queue_cover_text(const struct queue_cover *c, struct sentence *out_s)
     }
 }
 
-const char *queue_cover_name(enum cover_state state)
+const char *queue_cover_name(const struct queue_cover *c)
 {
     static const char *const names[] = {"off", "unknown", "gaps", "so_far", "promised"};
-    return names[state];
+    return covers_new_mail_only(c) ? "new_mail_only" : names[c->state];
 }

@@ -29,7 +29,7 @@ struct queue_cover {
 struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site);
 /* Adds one sentence about the state, without the full stop. */
 void queue_cover_text(const struct queue_cover *c, struct sentence *out_s);
-/* For programs: "off", "unknown", "gaps", "so_far" or "promised". */
-const char *queue_cover_name(enum cover_state state);
+/* The sentence for programs: "off", "unknown", "gaps", "new_mail_only", "so_far" or "promised". */
+const char *queue_cover_name(const struct queue_cover *c);
 
 #endif

@@ -219,7 +219,7 @@ json_t *rpo_cover_json(const struct queue_cover *c)
     sentence_init(&line, text, sizeof(text));
     queue_cover_text(c, &line);
     return json_pack(
-        "{s:s, s:o, s:o, s:o}", "state", queue_cover_name(c->state), "text", json_text(text),
+        "{s:s, s:o, s:o, s:o}", "state", queue_cover_name(c), "text", json_text(text),
         "unprotected",
         json_count_or_null(c->state > COVER_UNKNOWN || c->unprotected > 0, c->unprotected),
         "protected_up_to", json_time(c->protected_ms));

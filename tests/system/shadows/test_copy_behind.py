@@ -63,6 +63,7 @@ def test_status_promises_nothing_for_mail_that_a_copy_has_lost(sites, shanghai, 
     shanghai.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 1")
     eventually(lambda: "older mail needs its copy" in cluster.details())
     assert not promises()
+    assert cluster.ask("status")["accepted_mail"]["state"] == "new_mail_only"
     assert cluster.ask("metrics")["metrics"]["accepted_mail_protected"] == [{"value": None}]
     cluster.change(f"repair {ANNA}", confirm=ANNA)
     eventually(promises)
