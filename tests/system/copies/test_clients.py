@@ -14,8 +14,9 @@ def test_mail_that_came_by_smtp_is_read_at_the_copy(sites, beijing, shanghai, le
     anna, li = ledger.client(ANNA), ledger.client(LI)
     sites.start(ANNA, LI, postfix=True, delay_ms=30)
 
-    letters = anna.gets_mail(at=beijing, count=count)
     anna.appends(at=beijing, size=300_000)
+    li.appends(at=shanghai)
+    letters = anna.gets_mail(at=beijing, count=count)
     li.gets_mail(at=shanghai, count=count)
     eventually(lambda: set(anna.pops(at=beijing)), equals=anna.accepted)
     eventually(lambda: ledger.lost(shanghai) + ledger.lost(beijing), equals=[])

@@ -64,8 +64,8 @@ submission_relay_port = {beijing.smtp_port}"""
     for user, home, other in ((ANNA, beijing, shanghai), (BO, shanghai, beijing)):
         client = ledger.client(user)
         for site in sites:
-            client.gets_mail(at=site)
             client.appends(at=site)
+            client.gets_mail(at=site)
         eventually(lambda: home.dovecot.number(user, "messages"), equals=4)
         assert len(client.pops(at=other)) == 4
         puts_sieve_script(user, at=other)

@@ -106,6 +106,10 @@ class Client:
         self.numbers = set()  # (folder, (UIDVALIDITY, UID), id), or ("POP3", UIDL, id)
 
     def gets_mail(self, at, count=1, size=1000):
+        """Postfix delivers later. Let a user without an INBOX append first.
+
+        Dovecot may double a message if two of its processes make the same mdbox INBOX at once.
+        """
         with smtplib.SMTP("127.0.0.1", at.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:
             return self._submit(count, size,
                                 lambda text: smtp.sendmail("sender@ledger.test", self.user, text))
