@@ -147,7 +147,8 @@ def test_a_failover_during_a_restore_leaves_no_mail_in_the_work_folder(
             cluster.ctl(f"repair {ANNA} --confirm {ANNA} --reason test")
         return ledger.lost(shanghai) == []
     beijing.feed.start()
-    eventually(repaired, seconds=120)
+    with repairs.feed_is_killed_when_mail_leaves(beijing, home.home(ANNA) / f"Maildir/.{work}"):
+        eventually(repaired, seconds=120)
     assert_all_is_well(sites, ledger)
     assert ledger.doubled(shanghai) == []
 

@@ -64,7 +64,7 @@ def _again_and_again(step, pause_seconds):
     with ThreadPoolExecutor(1) as pool:
         steps = pool.submit(repeat)
         try:
-            yield
+            yield enough
         finally:
             enough.set()
     steps.result()
@@ -94,6 +94,25 @@ def inbox_stays_open(client, at):
     with _again_and_again(poll, pause_seconds=0.01):
         eventually(opened.is_set)
         yield
+
+
+@contextlib.contextmanager
+def feed_is_killed_when_mail_leaves(site, maildir):
+    """Kills the feed and its helpers when this folder first loses a file, and starts it again."""
+    def count():
+        return sum(len(list(maildir.glob(f"{name}/*"))) for name in ("new", "cur"))
+
+    def watch(enough):
+        if count() < before:
+            site.feed.kill()
+            print(f"{site.feed.name} was killed with {count()} of {before} in {maildir.name}")
+            site.feed.start()
+            enough.set()
+
+    before = count()
+    with _again_and_again(watch, pause_seconds=0.002) as ended:
+        yield
+        eventually(ended.is_set, seconds=120)
 
 
 def crash_feed_at_work(site, user, folder, within_seconds):
