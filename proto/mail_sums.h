@@ -25,10 +25,10 @@ struct mail_sums {
     bool whole; /* the leader of every shard has reported; otherwise the sums are lower limits */
     unsigned sites_n, stores_n;
     struct mail_sum all, sites[MAIL_SUMS_MAX];
-    struct mail_sum stores[MAIL_SUMS_MAX]; /* only those with mailboxes */
+    struct mail_sum stores[MAIL_SUMS_MAX]; /* only those with mailboxes or users */
 };
 void mail_sums_read(const Mq__StatusView *v, struct mail_sums *out_sums);
-/* All zero for a store without mailboxes. */
+/* All zero for a store that has neither mailboxes nor users. */
 struct mail_sum mail_sums_store(const struct mail_sums *sums, const char *store);
 
 /* How fast the feeds of a site, or of one of its stores, say that they send. */

@@ -17,7 +17,7 @@ static bool counts_are_old(const Mq__StatusView *v, const struct mail_sums *r)
     return old;
 }
 
-/* The earliest position of the site's stores that have mailboxes. 0: not known. */
+/* The earliest position of the site's stores that have mailboxes or users. 0: not known. */
 static uint64_t position_of(const struct mail_sums *r, const struct mail_sum *site)
 {
     uint64_t ms = UINT64_MAX;

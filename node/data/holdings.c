@@ -39,7 +39,7 @@ static struct holding *site_of(struct shard_holdings *s, const char *site)
 
 void holdings_add(struct shard_holdings *s, const Mq__StoreSums *store)
 {
-    bool own = store->mailboxes > 0 && s->n < HOLDINGS_STORES_MAX &&
+    bool own = (store->mailboxes > 0 || store->homes > 0) && s->n < HOLDINGS_STORES_MAX &&
                strlen(store->store) <= NAME_MAX_BYTES;
     struct holding *h = own ? new_row(s, store->site, store->store) : site_of(s, store->site);
     h->stores++;

@@ -15,8 +15,8 @@ struct replica;
 
 #define HOLDINGS_MS       1000u
 #define HOLDINGS_NAMES_MS 60000u /* a note ends by time, and a user may be renamed */
-/* Rows of one shard. A store with mailboxes gets its own while there are fewer than the first
- * number. Other stores are summed by site, and the last row takes all further sites. */
+/* Rows of one shard. A store with mailboxes or users gets its own while there are fewer than the
+ * first number. Other stores are summed by site, and the last row takes all further sites. */
 #define HOLDINGS_STORES_MAX 24u
 #define HOLDINGS_ROWS_MAX   32u
 

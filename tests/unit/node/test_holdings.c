@@ -71,8 +71,20 @@ static void stores_with_mailboxes_get_rows_of_their_own_while_there_is_room(void
     CHECK_EQ(s.sites[HOLDINGS_STORES_MAX].waiting_ms, 1000);
 }
 
+static void users_without_a_mailbox_count_for_their_store(void)
+{
+    struct shard_holdings s = {0};
+    Mq__StoreSums m = MQ__STORE_SUMS__INIT;
+    m.site = m.store = (char *)(uintptr_t) "beijing";
+    m.homes = 1;
+    holdings_add(&s, &m);
+    CHECK_STR_EQ(s.sites[0].store, "beijing");
+    CHECK_EQ(s.sites[0].homes, 1);
+}
+
 CHECK_MAIN
 {
+    RUN(users_without_a_mailbox_count_for_their_store);
     RUN(stores_with_mailboxes_get_rows_of_their_own_while_there_is_room);
     RUN(stores_of_one_site_are_summed_and_the_earliest_position_counts);
     RUN(a_store_without_a_position_is_counted_as_such);
