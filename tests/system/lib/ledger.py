@@ -17,15 +17,17 @@ import poplib
 import random
 import re
 import smtplib
+import time
 from collections import Counter
 from email.utils import formatdate
 
 from lib.dovecot import PASSWORD
-from lib.wait import TIMEOUT_SECONDS
+from lib.wait import DEADLINE_SECONDS, PAUSE_SECONDS_MAX, TIMEOUT_SECONDS
 
 MESSAGE_ID = re.compile(rb"Message-ID: <(\d+@ledger\.test)>")
 FOLDER_IS_GONE = re.compile(r"\[NONEXISTENT]|Mailbox (doesn't exist|was deleted)|is inconsistent")
 LIST_REPLY = re.compile(r'\(.*?\) "." "?(.*?)"?')
+REJOIN = "mailquorum-work-rejoin"  # stranded mail passes through this folder on its way home
 
 
 class Ledger:
@@ -51,12 +53,27 @@ class Ledger:
         return self._judge(find)
 
     def doubled(self, at):
-        return self._judge(lambda client: [id for id, n in Counter(client.reads(at)).items()
-                                           if n > 1])
+        """Returns (user, id) of mail that is there twice, in any folders.
+
+        IMAP reads one folder after the other, and so may meet a message before and after its move
+        from REJOIN. If the user has that folder, a double counts when it is still there much later.
+        """
+        def find(client):
+            deadline = time.monotonic() + DEADLINE_SECONDS
+            while True:
+                folders = client.reads_by_folder(at)
+                counts = Counter(id for ids in folders.values() for id in ids)
+                twice = [id for id, n in counts.items() if n > 1]
+                if not (twice and any(REJOIN in name for name in folders)
+                        and time.monotonic() < deadline):
+                    return twice
+                time.sleep(PAUSE_SECONDS_MAX)
+        return self._judge(find)
 
     def undeleted(self, at):
         """Returns (user, id) of mail that is there, although its deletion was confirmed."""
-        return self._judge(lambda client: client.deleted & set(client.reads(at)))
+        return self._judge(lambda client: client.deleted & {
+            id for ids in client.reads_by_folder(at).values() for id in ids})
 
     def renumbered(self):
         """Returns (user, id) of mail that had two UIDs in one folder, or two POP3 UIDLs."""
@@ -148,6 +165,11 @@ class Client:
         return False
 
     def reads(self, at):
+        """Mail in REJOIN has not come home yet. It is not copied, and may be deleted there."""
+        return [id for folder, ids in self.reads_by_folder(at).items() if REJOIN not in folder
+                for id in ids]
+
+    def reads_by_folder(self, at):
         """Reads all folders by IMAP, and changes no flag."""
         def folders(imap):
             return [LIST_REPLY.fullmatch(line.decode())[1]
@@ -157,7 +179,7 @@ class Client:
             try:
                 with self.imap(at) as imap:
                     listed = folders(imap)
-                    return [id for folder in listed for id, _ in self._read(imap, folder)]
+                    return {folder: self.reads_in(imap, folder) for folder in listed}
             except OSError as error:  # the feed deletes a folder, perhaps the selected one
                 if not FOLDER_IS_GONE.search(str(error)):
                     raise
