@@ -66,7 +66,8 @@ def test_each_page_is_true_in_each_situation(sites, beijing, shanghai, cluster, 
     cluster.change("config set incident.steps_0 'Li: call the data centre; Wang: tell the users'",
                    confirm="incident.steps_0")
     cluster.change("config set incident.steps_2h 'Li: order a server'", confirm="incident.steps_2h")
-    ledger.client(ANNA).gets_mail(at=beijing, count=3)
+    ledger.client(ANNA).appends(at=beijing)
+    ledger.client(ANNA).gets_mail(at=beijing, count=2)
     ledger.client(BO).gets_mail(at=shanghai)
     beijing.dovecot.adm(f"mailbox create -u {ANNA} '{SCRIPT}'")
     cluster.ctl(f"user assign {shlex.quote(EVE)} mail-beijing")
