@@ -47,7 +47,7 @@ class Store(Dovecot):
         mbox.write_text("".join(f"From x@y.org Mon Jan  1 00:00:00 2024\nSubject: {n}\n\nb\n\n"
                                 for n in range(2500)))
         mbox.chmod(0o666)
-        self.adm(f"import -u {user} mbox:{mbox.parent} Big all")
+        self.adm(f"-o mail_fsync=never import -u {user} mbox:{mbox.parent} Big all")
         self.adm(rf"flags add -u {user} '\Flagged' mailbox Big/INBOX all")
         assert self.number(user, "messages", "Big/INBOX") == 2500
 
