@@ -269,6 +269,8 @@ static void dial(struct copier_lane *l)
         c->lookup_after_ms = now_ms(c) + COPIER_DIAL_MS;
         (void)lookup_start(&c->lookup, &c->loop->uv);
     }
+    c->tried = c->tried < c->lookup.addresses.n ? c->tried : 0; /* the name may have lost some */
+    l->tried = c->tried;
     const struct sockaddr *address =
         addresses_next(&c->lookup.addresses, c->tried, HANDSHAKE_MS_MAX, &wait_ms);
     if (address != NULL) {
@@ -276,17 +278,19 @@ static void dial(struct copier_lane *l)
     }
 }
 
-/* The next address has its turn at once. After the last one there is a pause. */
+/* The next address has its turn at once. After the last one there is a pause. Several lanes may
+ * dial one address, and only the first of their failures counts. */
 static void on_dialled(struct sender *sender, const char *why)
 {
-    struct copier *c = container_of(sender, struct copier_lane, sender)->copier;
+    struct copier_lane *l = container_of(sender, struct copier_lane, sender);
+    struct copier *c = l->copier;
     uint64_t wait_ms;
     if (why == NULL) {
         lookup_answered(&c->lookup, &sender->relay.connection.tcp);
         c->tried = 0;
         c->unreachable[0] = '\0';
         clear_problem(c, PROBLEM_COPY_FEED, "");
-    } else if (!c->stopping && target(c)->store[0] != '\0' &&
+    } else if (!c->stopping && target(c)->store[0] != '\0' && l->tried == c->tried &&
                addresses_next(&c->lookup.addresses, ++c->tried, 0, &wait_ms) == NULL) {
         c->tried = 0;
         say_unreachable(c, why);

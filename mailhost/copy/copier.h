@@ -31,6 +31,7 @@ struct copier_lane {
     struct copy_user *user;      /* of the run; NULL: there is none */
     struct copy_user *confirmed; /* `confirm` ends this user's repair; NULL: none is under way */
     struct call confirm;
+    unsigned tried; /* that of the copier, when this lane dialled */
 };
 
 struct copier_check {

@@ -1,6 +1,7 @@
 """clusterctl copy pair, status and off; limits; public folders; two hosts with one storage."""
 import base64
 import re
+import time
 
 import pytest
 
@@ -143,3 +144,35 @@ def test_two_hosts_with_one_storage_are_no_two_copies(sites, beijing, shanghai, 
     beijing.dovecot.deliver(ANNA)
     sites.pair()
     eventually(lambda: "sees the same files" in cluster.details(code=EXIT_YELLOW))
+
+
+@pytest.mark.root
+def test_the_copy_goes_on_at_the_one_address_that_answers(sites, beijing, ledger, lab, link,
+                                                          monkeypatch):
+    def resolve_to(*numbers):
+        hosts.write_text("".join(f"127.0.0.{n} localhost\n" for n in numbers))
+
+    def spawn(*command, spawn=beijing.feed.spawn):
+        spawn("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', hosts,
+              *command)
+
+    hosts, anna = lab.dir / "hosts", ledger.client(ANNA)
+    resolve_to(1)
+    hosts.chmod(0o644)
+    monkeypatch.setattr(beijing.feed, "spawn", spawn)
+    sites.start(ANNA, paired=False, delay_ms=15)
+    anna.gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: sites.cluster.home_of(ANNA), equals="beijing")
+    sites.pair()
+    sites.wait_until_equal(ANNA)
+
+    # Four lanes dial at once while mail waits. Their failures must not skip an address.
+    failed_dials = len(beijing.feed.events("copy.unreachable"))
+    resolve_to(6, 7, 8, 9)
+    link.cut("*>mail-shanghai")
+    anna.gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: beijing.feed.events("copy.unreachable")[failed_dials:])
+    time.sleep(5)  # two more rounds (COPIER_DIAL_MS), so the feed has the new addresses
+    resolve_to(6, 7, 8, 1)
+    link.heal()
+    sites.wait_until_equal(ANNA)
