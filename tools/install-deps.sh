@@ -32,7 +32,7 @@ DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd dovecot-pop3d postfix haproxy pyt
       openssl procps)
 SERVERS=(dovecot-sieve dovecot-managesieved dovecot-submissiond dovecot-sqlite dovecot-ldap
          slapd isync prometheus chromium chromium-driver python3-selenium fonts-inter
-         dnsmasq-base faketime rspamd) # of the system tests
+         dnsmasq-base faketime rspamd tzdata) # of the system tests
 
 POLICY=/usr/sbin/policy-rc.d
 SAVED=/usr/sbin/policy-rc.d.before-mailquorum
