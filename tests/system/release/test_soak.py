@@ -26,6 +26,7 @@ from lib.wait import eventually
 
 USERS = (ANNA, BORIS, CHEN)
 DISK_SIZE = "8g"  # a tmpfs takes only the memory that its files need
+SAMPLES_MIN = 60  # of one process, to judge its growth
 pytestmark = pytest.mark.root
 
 
@@ -129,13 +130,8 @@ class Growth:
                             (kib, len(os.listdir(each / "fd"))))
 
     def judge(self, spared):
-        """The first third of a life fills the caches. A median ignores the peaks of the faults.
-
-        That holds only for a long life. In a short one, the first takeover may come last, and
-        fill the pools of the feed with a dozen workers and connections.
-        """
-        longest = max(map(len, self.samples.values()))
-        lives = {key: each for key, each in self.samples.items() if len(each) >= longest / 3}
+        """The first third of a life fills the caches. A median ignores the peaks of the faults."""
+        lives = {key: each for key, each in self.samples.items() if len(each) >= SAMPLES_MIN}
         assert {process.name for process in spared} <= {name for name, _ in lives}
         grown = []
         for (name, pid), samples in lives.items():
