@@ -30,12 +30,24 @@ static void settle(struct dsync *d, enum dsync_end end, const char *why)
     }
 }
 
-static void on_timer_closed(uv_handle_t *h)
+/* The worker ends when its socket is closed. */
+static void release_worker(struct dsync *d)
 {
-    struct dsync *d = h->data;
     if (d->worker >= 0) {
         close(d->worker);
     }
+    d->worker = -1;
+}
+
+static void on_idle(uv_timer_t *t)
+{
+    release_worker(t->data);
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+    struct dsync *d = h->data;
+    release_worker(d);
     buffer_deinit(&d->state);
     d->closed(d);
 }
@@ -50,6 +62,9 @@ static void on_closed(uv_handle_t *h)
     buffer_deinit(&d->queue);
     buffer_deinit(&d->flight);
     d->phase = DSYNC_IDLE;
+    if (d->task != DSYNC_STAMPS) {
+        uv_timer_start(&d->timer, on_idle, DSYNC_IDLE_MS, 0);
+    }
     d->ended(d);
     if (last) {
         uv_close((uv_handle_t *)&d->timer, on_timer_closed);
@@ -66,8 +81,7 @@ static void end_run(struct dsync *d, bool worker_ready)
         uv_close((uv_handle_t *)&d->stream, on_closed);
     }
     if (!worker_ready) {
-        close(d->worker);
-        d->worker = -1;
+        release_worker(d);
     }
 }
 
@@ -338,8 +352,7 @@ static enum status send_order(struct dsync *d, struct dsync_order *order, const 
     order->tidy = d->tidy;
     d->tidy = TIDY_NOTHING;
     if (d->worker >= 0 && helper_ended(d->worker)) {
-        close(d->worker);
-        d->worker = -1;
+        release_worker(d);
     }
     if (d->worker < 0) {
         d->worker = helper_send_for_worker(d->config->helper, DOVEADM_DSYNC);
@@ -364,8 +377,7 @@ static enum status start(struct dsync *d, struct dsync_order *order, const char 
     }
     int r = uv_poll_init(d->loop, &d->word, d->worker);
     if (r != 0) {
-        close(d->worker);
-        d->worker = -1;
+        release_worker(d);
         return status_from_errno(-r);
     }
     d->word.data = d;

@@ -12,7 +12,10 @@
  *
  * A worker of the helper (dsync_worker.h) opens the stream, for which this process has no right.
  * [dovecot] pull_deadline says how long Dovecot may be silent. dsync itself gives up a run after
- * this time, and this handle after twice the time. */
+ * this time, and this handle after twice the time.
+ *
+ * The worker ends after DSYNC_IDLE_MS without a task, so that a takeover or a burst of mail leaves
+ * no processes behind. After DSYNC_STAMPS it stays, because it has learned the users' paths. */
 #ifndef MQ_MAILHOST_DOVECOT_DSYNC_H
 #define MQ_MAILHOST_DOVECOT_DSYNC_H
 
@@ -23,6 +26,7 @@
 
 #define DSYNC_QUEUE_MAX (1024u * 1024u) /* written, and not yet taken by Dovecot */
 #define DSYNC_CANCEL_MS 10000u
+#define DSYNC_IDLE_MS   30000u
 #define DSYNC_MOVE_MS   600000u /* for Dovecot to move the messages of a whole mailbox */
 
 enum dsync_phase { /* what the run waits for */

@@ -433,6 +433,7 @@ static void a_slow_dovecot_is_asked_for_some_more_paths_in_each_order(void)
         sleep(1);
         says(fd, "\n+\n");
         until_ended(DSYNC_OK, "");
+        CHECK(!uv_is_active((uv_handle_t *)&dsync.timer)); /* this worker stays when it is idle */
     }
     close(fd);
     finish();
@@ -545,6 +546,24 @@ static void a_worker_that_dies_is_replaced(void)
     close(fd);
     until_ended(DSYNC_OK, "");
     close(stream_of_copy());
+    finish();
+}
+
+static void an_idle_worker_ends_and_the_next_run_has_a_new_one(void)
+{
+    begin();
+    for (int round = 0; round < 2; round++) {
+        start_home("");
+        int fd = connected();
+        close(stream_of_home(fd, ""));
+        says(fd, "QUJD\t\n+\n");
+        until_ended(DSYNC_OK, "");
+        CHECK(uv_is_active((uv_handle_t *)&dsync.timer));
+        uv_timer_start(&dsync.timer, dsync.timer.timer_cb, 0, 0);
+        hears_end(fd);
+        CHECK_EQ(dsync.worker, -1);
+    }
+    CHECK_EQ(ends, 2u);
     finish();
 }
 
@@ -789,6 +808,7 @@ CHECK_MAIN
     RUN(a_silent_dovecot_ends_a_run_at_each_step);
     RUN(a_canceled_run_ends_when_dovecot_has_ended_it);
     RUN(a_worker_that_dies_is_replaced);
+    RUN(an_idle_worker_ends_and_the_next_run_has_a_new_one);
     RUN(a_slow_side_makes_the_other_wait);
     RUN(a_state_that_is_too_big_is_left_out);
     RUN(nobody_can_smuggle_a_command);
