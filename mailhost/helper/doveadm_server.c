@@ -209,6 +209,7 @@ bool doveadm_server_connect(struct doveadm_server *s)
         return !s->lost;
     }
     if (s->base[0] != '/' && !find_base(s)) {
+        s->lost = true;
         return doveadm_server_fail(
             s, DSYNC_FAILED, "`%s config -h base_dir` does not say where Dovecot's sockets are",
             s->config->doveadm);

@@ -385,7 +385,7 @@ struct children {
     uint64_t expire_at_ms;
 };
 
-/* Workers stay, so nothing waits for their end. */
+/* A worker may live long, so nothing waits for its end. */
 static void reap(struct children *c, uint64_t keepers_max)
 {
     pid_t pid;

@@ -402,6 +402,26 @@ static void a_step_that_dovecot_has_missed_fails_the_whole_task(void)
     finish();
 }
 
+static void a_task_fails_if_doveadm_once_did_not_name_the_sockets(void)
+{
+    struct feed_config before = config;
+    char mark[64];
+    snprintf(mark, sizeof(mark), "%s/failed", dir);
+    snprintf(config.doveadm_config, sizeof(config.doveadm_config), "mkdir %s || echo %s", mark,
+             dir);
+    begin();
+    dsync.tidy = TIDY_PROBE;
+    start_home("");
+    while (ends == 0) {
+        CHECK_EQ(poll(&(struct pollfd){server, POLLIN, 0}, 1, 1), 0);
+        uv_run(&loop, UV_RUN_NOWAIT);
+    }
+    CHECK(strstr(dsync.why, "does not say where Dovecot's sockets are") != NULL);
+    finish();
+    CHECK_EQ(rmdir(mark), 0);
+    config = before;
+}
+
 static void a_connection_serves_only_so_many_commands(void)
 {
     begin();
@@ -803,6 +823,7 @@ CHECK_MAIN
     RUN(each_answer_of_dovecot_has_its_end);
     RUN(a_dovecot_that_is_gone_is_found_again);
     RUN(a_step_that_dovecot_has_missed_fails_the_whole_task);
+    RUN(a_task_fails_if_doveadm_once_did_not_name_the_sockets);
     RUN(a_connection_serves_only_so_many_commands);
     RUN(a_slow_dovecot_is_asked_for_some_more_paths_in_each_order);
     RUN(a_silent_dovecot_ends_a_run_at_each_step);
