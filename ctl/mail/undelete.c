@@ -100,18 +100,19 @@ static bool would_cancel(const struct undelete *order, const Mq__Home *h)
  * UIDVALIDITY is a time in Dovecot. */
 static void take_inbox(struct user *u, const Mq__Mailbox *m)
 {
-    bool at_home = false, copied = false, deleted = false;
+    bool at_home = false, elsewhere = false, copied = false;
     for (size_t i = 0; i < m->n_stores; i++) {
         bool home = strcmp(m->stores[i]->store, u->home) == 0;
         at_home = at_home || home;
+        elsewhere = elsewhere || !home;
         copied = copied || (!home && m->stores[i]->messages > 0);
-        deleted = deleted || m->stores[i]->deleted > 0;
     }
-    if (copied) {
+    /* An empty INBOX counts if the home has had it, because its owner may have mail in folders. */
+    if (copied || (at_home && elsewhere)) {
         u->copy_inbox = m->uidvalidity;
     } else if (at_home && m->uidvalidity > u->home_inbox) {
         u->home_inbox = m->uidvalidity;
-    } else if (!at_home && deleted) {
+    } else if (elsewhere && m->deleted_ms != 0) {
         u->removed_inbox = m->uidvalidity;
     }
 }

@@ -165,15 +165,36 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
     eventually(cluster.held_users, equals=set())
 
 
+def start_with_mail_in_a_folder(sites, in_inbox):
+    home = sites.beijing.dovecot
+    sites.start(ANNA, "bo@beijing.test", nodes=THREE_NODES)
+    home.deliver(ANNA)
+    home.adm(f"mailbox create -u {ANNA} Work")
+    home.adm(f"move -u {ANNA} Work mailbox INBOX all")
+    for _ in range(in_inbox):
+        home.deliver(ANNA)
+    sites.wait_until_read_back(ANNA)
+
+
+@pytest.mark.seconds(20)
+def test_undelete_leaves_out_a_user_whose_inbox_was_replaced(sites, beijing, cluster):
+    home = beijing.dovecot
+    start_with_mail_in_a_folder(sites, in_inbox=0)
+    assert cluster.ask("undelete beijing --since 1h --plan")["left_out"] == []
+
+    home.replace_home(ANNA, home.make_directory(home.dir / "new"))
+    home.deliver(ANNA)
+    eventually(lambda: cluster.ask("undelete beijing --since 1h --plan")["left_out"], equals=[ANNA])
+
+
 @pytest.mark.seconds(30)
-def test_undelete_of_a_store_leaves_out_a_removed_user(sites, beijing, cluster):
+@pytest.mark.parametrize("in_inbox", [0, 1])
+def test_undelete_of_a_store_leaves_out_a_removed_user(sites, beijing, cluster, in_inbox):
     def recorded():
         return [row["messages"] for row in cluster.ask(f"mailbox list {ANNA}")["mailboxes"]]
 
     home = beijing.dovecot
-    sites.start(ANNA, "bo@beijing.test", nodes=THREE_NODES)
-    home.deliver(ANNA)
-    sites.wait_until_read_back(ANNA)
+    start_with_mail_in_a_folder(sites, in_inbox)
     home.remove_user(ANNA)
     eventually(lambda: not any(recorded()))
 
@@ -188,7 +209,8 @@ def test_undelete_of_a_store_leaves_out_a_removed_user(sites, beijing, cluster):
     assert "removed and made again" in cluster.screen(f"undelete {ANNA} --since 1h --plan")
     undelete(cluster, f"{ANNA} --since 1h")
     repairs.assert_a_clean_end(sites, ANNA)
-    assert home.number(ANNA, "messages") == 2
+    assert home.number(ANNA, "messages") == in_inbox + 1
+    assert home.number(ANNA, "messages", "Work") == 1
 
 
 def stop_reports(sites, ledger, client):
