@@ -418,13 +418,12 @@ static void count_gone(struct visit *v)
 {
     uint64_t inbox = feed_name_hash("INBOX");
     v->judged_whole = !v->inbox_held;
-    /* While a restore brings a mailbox back, its work folder takes the mail out of another one. */
-    for (uint32_t i = 0; v->restores && i < v->user->mailboxes_n; i++) {
-        v->judged_whole &= !v->user->mailboxes[i].missed;
-    }
     for (uint32_t i = 0; v->judged_whole && i < v->user->mailboxes_n; i++) {
         const struct feed_mailbox *m = &v->user->mailboxes[i];
-        if (m->present && !listed(v->boxes, v->boxes_n, &m->guid)) {
+        if (m->missed && v->restores) {
+            /* The restore brings it back, and empties a mailbox that has its name now. */
+            v->judged_whole = m->name_hash != inbox;
+        } else if (m->missed) {
             accident_count(&v->gone_sums,
                            &(struct accident_box){
                                .had = m->messages, .inbox = m->name_hash == inbox, .gone = true});

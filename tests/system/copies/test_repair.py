@@ -158,9 +158,12 @@ def test_an_emptied_inbox_is_held_although_a_repair_waits(sites, beijing, shangh
                                                           anna, full):
     repairs.start(sites, ANNA, full, format="maildir")
     anna.gets_mail_by_lmtp(at=beijing, count=40)
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} Old")
     sites.wait_until_read_back(ANNA)
     shanghai.feed.stop()
     cluster.change(f"repair {ANNA}", confirm=ANNA)
+    beijing.feed.wait_for_sweeps(3)
+    beijing.dovecot.adm(f"mailbox delete -u {ANNA} Old")  # it now waits for the repair
     beijing.feed.wait_for_sweeps(3)  # a loss right after a delivery counts as the work of a client
     beijing.loses_message_files(ANNA)
     eventually(cluster.held_users, equals={ANNA})
