@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/mail_sums.h"
 #include "proto/queue_order.h"
 #include "proto/record_age.h"
 
@@ -60,12 +61,20 @@ static void judge_other_host(const Mq__HostShadows *own, struct queue_cover *c)
     }
 }
 
-struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site)
+/* Mail that a home has lost waits for no copy, but only the copy has it. */
+static bool old_mail_is_once(const Mq__StatusView *v)
 {
     const Mq__Finding *mail = v->verdict != NULL ? v->verdict->mail : NULL;
-    struct queue_cover c = {.state = COVER_PROMISED,
-                            .protected_ms = UINT64_MAX,
-                            .copy_lags = mail != NULL && strcmp(mail->id, "MAIL_ONCE") == 0};
+    struct mail_sums sums;
+    mail_sums_read(v, &sums);
+    return (mail != NULL && strcmp(mail->id, "MAIL_ONCE") == 0) ||
+           sums.all.sole_messages > sums.all.waiting_messages || record_inbox_is_lost(v);
+}
+
+struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site)
+{
+    struct queue_cover c = {
+        .state = COVER_PROMISED, .protected_ms = UINT64_MAX, .copy_lags = old_mail_is_once(v)};
     bool any = false, found = false;
     for (size_t i = 0; i < v->n_feeds; i++) {
         const Mq__FeedStatus *f = v->feeds[i]->status;

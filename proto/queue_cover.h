@@ -21,7 +21,7 @@ struct queue_cover {
     uint64_t unprotected; /* messages, at least */
     /* Unix time. All mail that was accepted before is protected. 0: that is not known. */
     uint64_t protected_ms;
-    /* Some mail has been at one site only for long. It has no shadow if a copy has lost it. */
+    /* Some mail has been at one site only for long. It has no shadow if a store has lost it. */
     bool copy_lags;
 };
 

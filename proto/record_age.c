@@ -102,6 +102,17 @@ const char *record_partner(const Mq__StatusView *v, const char *store)
     return n == 1 ? found : "";
 }
 
+bool record_inbox_is_lost(const Mq__StatusView *v)
+{
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        const Mq__FeedStatus *s = v->feeds[i]->status;
+        if (s != NULL && s->inboxes_replaced > 0 && record_feed(v, s->store) == v->feeds[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const Mq__FeedProblem *record_feed_problem(const Mq__FeedStatus *s, uint32_t kind)
 {
     for (size_t i = 0; i < s->n_problems; i++) {

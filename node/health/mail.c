@@ -90,18 +90,6 @@ static struct record_age worst_age(const Mq__StatusView *v, const struct mail_su
     return worst;
 }
 
-/* The record still counts the mail of these users at their home. */
-static bool an_inbox_is_lost(const Mq__StatusView *v)
-{
-    for (size_t i = 0; i < v->n_feeds; i++) {
-        const Mq__FeedStatus *s = v->feeds[i]->status;
-        if (s->inboxes_replaced > 0 && record_feed(v, s->store) == v->feeds[i]) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* No message is known to have waited too long. */
 static void in_time(const Mq__StatusView *v, const struct mail_sums *sums, bool held,
                     struct finding *f)
@@ -128,7 +116,7 @@ static void in_time(const Mq__StatusView *v, const struct mail_sums *sums, bool 
                                                 : "%s wait for their copy, the oldest for %s",
                      COUNT(all->waiting_messages, "message", "messages"),
                      span_format(record_ms_since(v, all->waiting_ms), span));
-    } else if (an_inbox_is_lost(v)) {
+    } else if (record_inbox_is_lost(v)) {
         sentence_add(&s, "the mail of a lost INBOX may exist at one site only");
     } else {
         sentence_add(&s, held ? "held mail may exist at one site only, and no other mail waits"

@@ -67,3 +67,21 @@ def test_status_promises_nothing_for_mail_that_a_copy_has_lost(sites, shanghai, 
     assert cluster.ask("metrics")["metrics"]["accepted_mail_protected"] == [{"value": None}]
     cluster.change(f"repair {ANNA}", confirm=ANNA)
     eventually(promises)
+
+
+@pytest.mark.seconds(40)
+def test_status_promises_nothing_for_mail_that_a_home_has_lost(sites, beijing, cluster, ledger):
+    def state():
+        return cluster.ask("status")["accepted_mail"]["state"]
+
+    shadows.start(sites, ledger, False, ANNA, mode="manual", format="maildir")
+    ledger.client(ANNA).appends(at=beijing, count=12)
+    sites.wait_until_read_back(ANNA)
+    eventually(state, equals="promised")
+
+    beijing.feed.wait_for_sweeps(3)  # a loss right after an APPEND counts as the work of a client
+    beijing.loses_message_files(ANNA)
+    eventually(cluster.held_users, equals={ANNA})
+    eventually(state, equals="new_mail_only")
+    cluster.change(f"repair {ANNA}", confirm=ANNA)
+    eventually(state, equals="promised")
