@@ -382,6 +382,8 @@ static void show_next(const struct recovery *r, struct screen *s)
             screen_line(s, "clusterctl repair %s", r->sums.of[i].store);
         }
     }
+    screen_line(
+        s, "5. Start Postfix there when clusterctl feed list has a fresh report of that host.");
     screen_line(s,
                 "Repeat each cert revoke of a host or an operator that you made without a quorum.");
     s->verbatim = true;
