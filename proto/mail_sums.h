@@ -28,6 +28,11 @@ struct mail_sums {
     struct mail_sum stores[MAIL_SUMS_MAX]; /* only those with mailboxes or users */
 };
 void mail_sums_read(const Mq__StatusView *v, struct mail_sums *out_sums);
+/* Mail that a home has lost waits for no copy, but only the copy has it. */
+static inline bool mail_sums_hold(const struct mail_sums *sums)
+{
+    return sums->all.sole_messages > sums->all.waiting_messages;
+}
 /* All zero for a store that has neither mailboxes nor users. */
 struct mail_sum mail_sums_store(const struct mail_sums *sums, const char *store);
 

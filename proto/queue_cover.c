@@ -61,20 +61,22 @@ static void judge_other_host(const Mq__HostShadows *own, struct queue_cover *c)
     }
 }
 
-/* Mail that a home has lost waits for no copy, but only the copy has it. */
-static bool old_mail_is_once(const Mq__StatusView *v)
+static enum old_mail judge_old_mail(const Mq__StatusView *v)
 {
     const Mq__Finding *mail = v->verdict != NULL ? v->verdict->mail : NULL;
     struct mail_sums sums;
     mail_sums_read(v, &sums);
-    return (mail != NULL && strcmp(mail->id, "MAIL_ONCE") == 0) ||
-           sums.all.sole_messages > sums.all.waiting_messages || record_inbox_is_lost(v);
+    if ((mail != NULL && strcmp(mail->id, "MAIL_ONCE") == 0) || mail_sums_hold(&sums) ||
+        record_inbox_is_lost(v)) {
+        return OLD_MAIL_ONCE;
+    }
+    return sums.whole ? OLD_MAIL_COPIED : OLD_MAIL_UNCOUNTED;
 }
 
 struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site)
 {
     struct queue_cover c = {
-        .state = COVER_PROMISED, .protected_ms = UINT64_MAX, .copy_lags = old_mail_is_once(v)};
+        .state = COVER_PROMISED, .protected_ms = UINT64_MAX, .old_mail = judge_old_mail(v)};
     bool any = false, found = false;
     for (size_t i = 0; i < v->n_feeds; i++) {
         const Mq__FeedStatus *f = v->feeds[i]->status;
@@ -102,7 +104,7 @@ struct queue_cover queue_cover_of(const Mq__StatusView *v, const char *site)
 
 static bool covers_new_mail_only(const struct queue_cover *c)
 {
-    return c->state >= COVER_SO_FAR && c->copy_lags;
+    return c->state >= COVER_SO_FAR && c->old_mail != OLD_MAIL_COPIED;
 }
 
 void queue_cover_text(const struct queue_cover *c, struct sentence *out_s)
@@ -110,7 +112,9 @@ void queue_cover_text(const struct queue_cover *c, struct sentence *out_s)
     if (c->state == COVER_OFF) {
         sentence_add(out_s, "Queued mail has no copy");
     } else if (covers_new_mail_only(c)) {
-        sentence_add(out_s, "Shadows protect only new mail; older mail needs its copy");
+        sentence_add(out_s, c->old_mail == OLD_MAIL_ONCE
+                                ? "Shadows protect only new mail; older mail needs its copy"
+                                : "Shadows protect new mail; older mail is not counted now");
     } else if (c->state == COVER_PROMISED) {
         sentence_add(out_s, "No accepted mail would be lost; APPEND and flags may");
     } else if (c->state == COVER_SO_FAR) {
@@ -128,5 +132,8 @@ void queue_cover_text(const struct queue_cover *c, struct sentence *out_s)
 const char *queue_cover_name(const struct queue_cover *c)
 {
     static const char *const names[] = {"off", "unknown", "gaps", "so_far", "promised"};
-    return covers_new_mail_only(c) ? "new_mail_only" : names[c->state];
+    if (covers_new_mail_only(c)) {
+        return c->old_mail == OLD_MAIL_ONCE ? "new_mail_only" : names[COVER_UNKNOWN];
+    }
+    return names[c->state];
 }

@@ -16,13 +16,19 @@ enum cover_state {
     COVER_PROMISED /* no accepted mail would be lost */
 };
 
+/* Mail whose shadows are gone. It needs its copy. */
+enum old_mail {
+    OLD_MAIL_UNCOUNTED, /* the leader of a shard has not reported */
+    OLD_MAIL_ONCE,      /* some has waited long for its copy, or a store has lost it */
+    OLD_MAIL_COPIED
+};
+
 struct queue_cover {
     enum cover_state state;
     uint64_t unprotected; /* messages, at least */
     /* Unix time. All mail that was accepted before is protected. 0: that is not known. */
     uint64_t protected_ms;
-    /* Some mail has been at one site only for long. It has no shadow if a store has lost it. */
-    bool copy_lags;
+    enum old_mail old_mail;
 };
 
 /* v: feeds_judge() has seen it. site: the one that is lost; NULL for any one site. */

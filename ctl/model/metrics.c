@@ -263,8 +263,8 @@ static void add_verdict(json_t *all, const Mq__StatusView *v)
     const Mq__Verdict *verdict = v->verdict;
     struct queue_cover cover = queue_cover_of(v, NULL);
     bool promised = cover.state == COVER_PROMISED;
-    put(all, M_accepted_mail_protected,
-        if_known(cover.state != COVER_UNKNOWN && !(promised && cover.copy_lags), promised, 1));
+    bool known = promised ? cover.old_mail == OLD_MAIL_COPIED : cover.state != COVER_UNKNOWN;
+    put(all, M_accepted_mail_protected, if_known(known, promised, 1));
     put(all, M_quorum, v->quorum);
     put(all, M_severity, verdict->summary_severity);
     for (size_t i = 0; i <= verdict->n_findings; i++) {

@@ -143,6 +143,6 @@ void mail_judge(const Mq__StatusView *v, const struct mail_sums *sums, bool held
     } else if (!sums->whole || all->stores == 0) {
         uncounted(v, sums, out_f);
     } else {
-        in_time(v, sums, held || all->sole_messages > all->waiting_messages, out_f);
+        in_time(v, sums, held || mail_sums_hold(sums), out_f);
     }
 }

@@ -88,6 +88,38 @@ static void a_lost_host_has_no_zero_and_its_risk_needs_the_other_site(void)
     }
 }
 
+static void the_promise_needs_the_copy_of_older_mail(void)
+{
+    static const struct {
+        bool counted;
+        uint64_t held, inboxes_replaced;
+        const char *state, *text;
+    } rows[] = {{true, 0, 0, "promised", "No accepted mail would be lost"},
+                {false, 0, 0, "unknown", "older mail is not counted"},
+                {true, 1, 0, "new_mail_only", "older mail needs its copy"},
+                {false, 1, 0, "new_mail_only", "older mail needs its copy"},
+                {true, 0, 1, "new_mail_only", "older mail needs its copy"}};
+    Mq__HostShadows shadows = MQ__HOST_SHADOWS__INIT;
+    shadows.mode = SHADOWS_REQUIRE;
+    shadows.captures = shadows.trusts_partner = true;
+    shadows.protected_ms = MAIL_NOW_MS;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        mail_world_init(&w);
+        for (unsigned k = 0; k < 2; k++) {
+            w.statuses[k].shadows = &shadows;
+            w.statuses[k].copy_to = w.statuses[1 - k].store;
+        }
+        w.shards[1].sites_known = rows[i].counted;
+        w.holdings[0][1].sole_messages = rows[i].held;
+        w.statuses[0].inboxes_replaced = rows[i].inboxes_replaced;
+        struct queue_cover cover = queue_cover_of(&w.view, NULL);
+        json_t *facts = rpo_cover_json(&cover);
+        CHECK_STR_EQ(json_string_value(json_object_get(facts, "state")), rows[i].state);
+        CHECK(strstr(json_string_value(json_object_get(facts, "text")), rows[i].text) != NULL);
+        json_decref(facts);
+    }
+}
+
 static void csv_quotes_what_needs_it(void)
 {
     struct screen s;
@@ -109,5 +141,6 @@ CHECK_MAIN
     RUN(without_every_leaders_word_nothing_is_said_as_if_it_were_known);
     RUN(an_old_count_is_never_zero);
     RUN(a_lost_host_has_no_zero_and_its_risk_needs_the_other_site);
+    RUN(the_promise_needs_the_copy_of_older_mail);
     RUN(csv_quotes_what_needs_it);
 }
