@@ -149,7 +149,8 @@ def test_the_same_holds_under_systemd(machines, ledger, full):
             site, other = random.sample(machines.hosts, 2)
             user, = (user for user in USERS if site.name in user)
             before = writers.homes()
-            eventually(lambda: machines.severity() in ("ok", "blue"))
+            # After five cuts in a row, `status` rightly says FLAPPING for some minutes.
+            eventually(lambda: machines.severity() in ("ok", "blue"), seconds=700)
             machines.wait_until_armed()
             print(f"{site.name} is {fault}.")
             for ends, port in routes:
