@@ -64,9 +64,10 @@ uint64_t ledger_add(struct ledger *l, uint32_t shard);
 void ledger_deinit(struct ledger *l);
 /* An increment was answered with this value. */
 void ledger_counted(struct world *w, uint32_t shard, uint32_t counter, int64_t value);
-/* One page of the dictionary below prefix, after a key. NULL when refused. The caller frees it. */
+/* One page of the dictionary below prefix, after a key. NULL when refused, as by a state that ends
+ * before min_index. The caller frees it. */
 Mq__QueryResult *ledger_query_dict(struct replica *r, const struct sim_shard_info *info,
-                                   const char *prefix, const char *after);
+                                   const char *prefix, const char *after, uint64_t min_index);
 
 /* reader.c */
 void readers_init(struct world *w);

@@ -62,7 +62,7 @@ void ledger_counted(struct world *w, uint32_t shard, uint32_t counter, int64_t v
 
 /* ---- queries ---- */
 
-static Mq__QueryResult *query(struct replica *r, const Mq__Query *q)
+static Mq__QueryResult *query(struct replica *r, const Mq__Query *q, uint64_t min_index)
 {
     uint8_t bytes[1024];
     struct buffer out;
@@ -70,7 +70,7 @@ static Mq__QueryResult *query(struct replica *r, const Mq__Query *q)
     size_t size = mq__query__pack(q, bytes);
     buffer_init(&out, 0);
     Mq__QueryResult *result = NULL;
-    if (replica_query(r, (struct bytes){bytes, size}, &out) == OK) {
+    if (replica_query_since(r, (struct bytes){bytes, size}, NULL, min_index, &out) == OK) {
         result = mq__query_result__unpack(NULL, out.size, out.data);
     }
     buffer_deinit(&out);
@@ -78,7 +78,7 @@ static Mq__QueryResult *query(struct replica *r, const Mq__Query *q)
 }
 
 Mq__QueryResult *ledger_query_dict(struct replica *r, const struct sim_shard_info *info,
-                                   const char *prefix, const char *after)
+                                   const char *prefix, const char *after, uint64_t min_index)
 {
     Mq__Query q = MQ__QUERY__INIT;
     Mq__QueryDict d = MQ__QUERY_DICT__INIT;
@@ -90,7 +90,7 @@ Mq__QueryResult *ledger_query_dict(struct replica *r, const struct sim_shard_inf
     d.limit = 1000;
     q.body_case = MQ__QUERY__BODY_DICT;
     q.dict = &d;
-    return query(r, &q);
+    return query(r, &q, min_index);
 }
 
 static Mq__QueryResult *query_users(struct replica *r, const char *after)
@@ -101,7 +101,7 @@ static Mq__QueryResult *query_users(struct replica *r, const char *after)
     u.limit = 1000;
     q.body_case = MQ__QUERY__BODY_USERS;
     q.users = &u;
-    return query(r, &q);
+    return query(r, &q, 0);
 }
 
 /* ---- the end ---- */
@@ -141,7 +141,7 @@ static void look_dict(struct world *w, uint32_t shard, struct replica *r)
 {
     char after[300] = "";
     for (bool more = true; more && !w->stop;) {
-        Mq__QueryResult *result = ledger_query_dict(r, &w->shards[shard], "w-", after);
+        Mq__QueryResult *result = ledger_query_dict(r, &w->shards[shard], "w-", after, 0);
         if (result == NULL) {
             return; /* not even its owner was written: the counters say whether that may be */
         }
@@ -161,7 +161,7 @@ static void compare_counters(struct world *w, uint32_t shard, struct replica *r)
         struct counter *c = &w->ledger->counters[shard][i];
         char name[24], text[32] = "0";
         counter_name(i, name);
-        Mq__QueryResult *result = ledger_query_dict(r, &w->shards[shard], name, "");
+        Mq__QueryResult *result = ledger_query_dict(r, &w->shards[shard], name, "", 0);
         if (result != NULL && result->n_dict == 1) {
             ProtobufCBinaryData v = result->dict[0]->value;
             snprintf(text, sizeof(text), "%.*s", v.len < 31 ? (int)v.len : 31,

@@ -27,7 +27,7 @@ static void work_query(struct job *j)
     struct sim_machine *m = &g->node->machines[g->shard];
     char name[24], text[32] = "0";
     counter_name(g->counter, name);
-    Mq__QueryResult *result = ledger_query_dict(m->replica, m->info, name, "");
+    Mq__QueryResult *result = ledger_query_dict(m->replica, m->info, name, "", g->r.index);
     if (result == NULL) {
         return;
     }

@@ -52,6 +52,8 @@ def test_bugs_that_a_seed_once_found_stay_away(sim):
         sim.one(seed, "--nodes", nodes, "--no-beliefs")
     # A leader that hands over before its first heartbeat must pass on its time.
     sim.one(1263778, "--nodes", 5)
+    # A repair puts an older snapshot in place while a confirmed read waits for its thread.
+    sim.one(68770)
 
 
 @pytest.mark.seconds(30, full=120)
