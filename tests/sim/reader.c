@@ -17,6 +17,7 @@ struct reading {
     uint32_t life;
     uint32_t shard, counter;
     uint64_t acked, seen; /* before the question */
+    uint64_t min_index;
     bool answered;
     uint64_t value;
 };
@@ -27,7 +28,7 @@ static void work_query(struct job *j)
     struct sim_machine *m = &g->node->machines[g->shard];
     char name[24], text[32] = "0";
     counter_name(g->counter, name);
-    Mq__QueryResult *result = ledger_query_dict(m->replica, m->info, name, "", g->r.index);
+    Mq__QueryResult *result = ledger_query_dict(m->replica, m->info, name, "", g->min_index);
     if (result == NULL) {
         return;
     }
@@ -61,6 +62,15 @@ static void on_queried(struct job *j)
     free(g);
 }
 
+static bool reaches(struct replica *replica, uint64_t index)
+{
+    struct buffer out;
+    buffer_init(&out, 0);
+    enum status status = replica_query_since(replica, (struct bytes){NULL, 0}, NULL, index, &out);
+    buffer_deinit(&out);
+    return status != STATUS_CLOSED;
+}
+
 static void on_read(struct shard_read *r)
 {
     struct reading *g = container_of(r, struct reading, r);
@@ -68,6 +78,9 @@ static void on_read(struct shard_read *r)
         free(g);
         return;
     }
+    /* A repair may put an older state in place before the query runs, and the node refuses that.
+     * A read that has ended too early gets no such excuse: its value is judged. */
+    g->min_index = reaches(g->node->machines[g->shard].replica, r->index) ? r->index : 0;
     g->job.work = work_query;
     g->job.done = on_queried;
     executor_submit(&g->node->executor, LANE_READ, &g->job);
