@@ -108,6 +108,7 @@ pkg_check_modules(PROTOBUFC REQUIRED IMPORTED_TARGET libprotobuf-c)
 pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
+pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(INIH REQUIRED IMPORTED_TARGET inih)
 # pkg-config would add libevent, which has all of core and extra a second time.
@@ -190,7 +191,8 @@ mq_room(mq_raft PATTERNS raft/*.c raft/rules/*.c
 mq_room(mq_node PATTERNS node/*.c node/*/*.c
         LINKS mq_storage mq_raft mq_net PkgConfig::INIH)
 mq_room(mq_mailhost PATTERNS mailhost/*.c mailhost/*/*.c
-        LINKS mq_net PkgConfig::XXHASH PkgConfig::ZSTD PkgConfig::JANSSON PkgConfig::INIH)
+        LINKS mq_net PkgConfig::XXHASH PkgConfig::ZSTD PkgConfig::ZLIB PkgConfig::JANSSON
+              PkgConfig::INIH)
 mq_room(mq_ctl PATTERNS ctl/*.c ctl/*/*.c
         LINKS mq_proto mq_generated mq_base PkgConfig::JANSSON PkgConfig::INIH PkgConfig::OPENSSL)
 target_link_libraries(mq_ctl PUBLIC ${EVENT_EXTRA} ${EVENT_OPENSSL} ${EVENT_CORE} ${SPF2})

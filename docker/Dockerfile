@@ -17,7 +17,7 @@ RUN [ -z "$APT_MIRROR" ] || { rm -f /etc/apt/sources.list.d/* && echo "deb $APT_
 FROM base AS runtime
 RUN apt-get update -qq && \
     apt-get install -y -qq --no-install-recommends libinih1 libjansson4 liblmdb0 libprotobuf-c1 libraft0 libssl3t64 libuv1t64 \
-        libxxhash0 libzstd1 libevent-extra-2.1-7t64 libevent-openssl-2.1-7t64 libspf2-2t64 && \
+        libxxhash0 libzstd1 zlib1g libevent-extra-2.1-7t64 libevent-openssl-2.1-7t64 libspf2-2t64 && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* && \
     install -d -o 65532 -g 65532 -m 700 /var/lib/mailquorum /run/mailquorum
 

@@ -23,7 +23,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 # "a|b": any of them will do, the first is installed.
 BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-compiler libuv1-dev
        liblz4-1 liblmdb-dev libprotobuf-c-dev libssl-dev libxxhash-dev libjansson-dev libinih-dev
-       libevent-dev libspf2-dev libzstd-dev)
+       libevent-dev libspf2-dev libzstd-dev zlib1g-dev)
 TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs systemd groff-base zsh
       mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8
       git)

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
-#include "mailhost/dovecot/dsync_state.h"
+#include "mailhost/base/dsync_state.h"
 
 #define PRUNE_MS      300u /* from a loss to its check; a client often deletes more meanwhile */
 #define VAIN_RUNS_MAX 20u  /* in a row; the gate repeats itself while the record lags */

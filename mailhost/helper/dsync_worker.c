@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/list.h"
+#include "mailhost/base/dsync_state.h"
 #include "mailhost/base/uid_set.h"
 #include "mailhost/helper/answer.h"
 #include "mailhost/helper/kept.h"
@@ -24,6 +25,7 @@
 
 #define RESOLVED_MAX   16384u
 #define RESOLVED_MS    3600000u
+#define LISTED_MAX     (DSYNC_STATE_MAX / DSYNC_STATE_ROW_SIZE) /* more than a state has */
 #define DSYNC_GREETING "\n+\nVERSION\tdsync\t"
 
 struct worker {
@@ -35,6 +37,7 @@ struct worker {
     struct uid_set uids;
     struct stamps stamps;
     uint64_t kept;
+    struct dsync_listed listed[LISTED_MAX];
     uint64_t resolved[RESOLVED_MAX]; /* hashes of names that Dovecot resolves to themselves */
 };
 
@@ -136,12 +139,43 @@ static bool run_sync(struct worker *w, const struct dsync_order *o, const char *
     return sent && doveadm_server_receive(s);
 }
 
-/* Without a state and without -f, dsync skips each mailbox whose totals are equal at both sites.
+/* Fills w->listed with the mailboxes that a run copies, and returns their number. A listing that
+ * fails stops no run: a mailbox that is missing here only costs time in the next one. */
+static size_t list_modseqs(struct worker *w, const struct dsync_order *o)
+{
+    struct doveadm_server *s = &w->dovecot;
+    struct setting_list more;
+    size_t n = 0;
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; i <= more.n; i++) {
+        (void)doveadm_server_list(s, "highestmodseq guid",
+                                  i == 0 ? o->names.prefix : more.items[i - 1]);
+        while (n < LISTED_MAX && doveadm_server_value(s) != NULL) { /* the name */
+            const char *modseq = doveadm_server_value(s), *guid = doveadm_server_value(s);
+            if (guid != NULL && uuid_parse(guid, &w->listed[n].guid)) {
+                w->listed[n++].highestmodseq = strtoull(modseq, NULL, 10);
+            }
+        }
+    }
+    return n;
+}
+
+/* The new state takes the place of the old one. It is empty if it does not fit.
+ *
+ * Without a state and without -f, dsync skips each mailbox whose totals are equal at both sites.
  * But HIGHESTMODSEQ of a copy may be ahead, and then changed flags at home make it equal. */
-static bool run_home(struct worker *w, const struct dsync_order *o, const char *state)
+static bool run_home(struct worker *w, const struct dsync_order *o, char *state)
 {
     const char *full = state[0] == '\0' ? "-f" : NULL;
-    return run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", state, full));
+    size_t listed_n = list_modseqs(w, o);
+    if (!run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", state, full))) {
+        return false;
+    }
+    const char *printed = doveadm_server_value(&w->dovecot);
+    snprintf(state, DSYNC_STATE_MAX + 1, "%s",
+             printed != NULL && strlen(printed) <= DSYNC_STATE_MAX ? printed : "");
+    dsync_state_limit(state, w->listed, listed_n);
+    return true;
 }
 
 /* Copies one whole mailbox. It comes to the home, unless the task is DSYNC_PUSH. */
@@ -398,16 +432,14 @@ static void work(struct worker *w)
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
     } else if (order.o.task == DSYNC_UNDELETE_LEND) {
         say(w, DSYNC_OK, (const char *)&order.o.mailbox, sizeof(order.o.mailbox), -1);
-    } else if (order.o.task == DSYNC_RECEIVED) {
+    } else if (order.o.task == DSYNC_HOME || order.o.task == DSYNC_RECEIVED) {
         say(w, DSYNC_OK, order.text, strlen(order.text), -1);
     } else if (order.o.task == DSYNC_READ) {
         say(w, DSYNC_OK, (const char *)&w->reading, sizeof(w->reading), -1);
     } else if (order.o.task == DSYNC_PRUNE || order.o.task == DSYNC_PRUNE_FOLDER) {
         say(w, DSYNC_OK, (const char *)&w->kept, sizeof(w->kept), -1);
     } else if (order.o.task != DSYNC_COPY && order.o.task != DSYNC_REFILL) {
-        const char *state = order.o.task == DSYNC_HOME ? doveadm_server_value(s) : NULL;
-        say(w, DSYNC_OK, state,
-            state == NULL || strlen(state) > DSYNC_STATE_MAX ? 0 : strlen(state), -1);
+        say(w, DSYNC_OK, NULL, 0, -1);
     }
 }
 

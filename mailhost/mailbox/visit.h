@@ -140,7 +140,7 @@ struct visit {
     struct uuid query_after;
     struct dsync *dovecot; /* for QUICK; borrowed. NULL: the step is left out */
     uint32_t survivors;    /* QUICK: the old messages that the mailbox box_at still has */
-    uint64_t digest; /* if QUICK was enough: of what it saw (mailhost/dovecot/dsync_state.h) */
+    uint64_t digest;       /* if QUICK was enough: of what it saw (mailhost/base/dsync_state.h) */
     /* the child */
     struct child child;
     struct listing listing;

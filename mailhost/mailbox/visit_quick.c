@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mailhost/dovecot/dsync_state.h"
+#include "mailhost/base/dsync_state.h"
 #include "mailhost/helper/doveadm_server.h"
 
 #define LIST_US 3000u /* that Dovecot needs for DSYNC_LIST; a guess for budget.h */

@@ -53,6 +53,7 @@ rules() {
                 "base/ knows no wire format")
         library("xxhash\\.h", "^(storage|raft|node|mailhost)/", "xxhash belongs to the daemons")
         library("zstd\\.h", "^mailhost/shadow/spool_file\\.c$", "only spool_file.c knows zstd")
+        library("zlib\\.h", "^mailhost/base/dsync_state\\.c$", "only dsync_state.c knows zlib")
         library("ini\\.h", "^(node|mailhost|ctl)/", "inih belongs to the programs")
         library("event2/.*", "^ctl/serve/", "only ctl/serve/ knows libevent")
         library("spf2/.*", "^ctl/watch/dns\\.c$", "only ctl/watch/dns.c knows libspf2")

@@ -1,11 +1,17 @@
 """The helpers of two feeds copy mail by Dovecot's own socket (tests/tools/dsync_join.c)."""
+import fcntl
 import itertools
+import os
 import re
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
 
 import pytest
 
-from lib.dovecot import Dovecot, versions
+from lib.dovecot import OWNER, Dovecot, versions, with_attributes
 from lib.lab import run
+from lib.wait import eventually
 
 ANNA = "anna@beijing.test"
 pytestmark = pytest.mark.seconds(3)
@@ -14,6 +20,7 @@ pytestmark = pytest.mark.seconds(3)
 def started(lab, name):
     dovecot = Dovecot(lab, name)
     dovecot.version, dovecot.format = versions()[0], "maildir"  # dsync_join runs /usr/bin/doveadm
+    dovecot.config.append(with_attributes)
     dovecot.start(ANNA, f"only-{name}")
     return dovecot
 
@@ -78,6 +85,42 @@ def test_a_run_without_a_state_copies_flags_although_the_totals_are_equal(home, 
     assert modseq(copy) == modseq(home) and copy.contents(ANNA) != home.contents(ANNA)
     join()
     assert copy.contents(ANNA) == home.contents(ANNA)
+
+
+class SyncLock:
+    """Holds the lock that dsync takes after it has opened a folder of a Maildir."""
+
+    def __init__(self, folder):
+        self._file = open(folder / ".dovecot-box-sync.lock", "w")
+        os.chown(self._file.name, OWNER.pw_uid, OWNER.pw_gid)
+        fcntl.lockf(self._file, fcntl.LOCK_EX)
+
+    def has_waiter(self):
+        inode = os.fstat(self._file.fileno()).st_ino
+        return re.search(rf"-> .*:{inode} ", Path("/proc/locks").read_text())
+
+    def close(self):
+        self._file.close()
+
+
+def test_a_change_while_dsync_opens_the_mailbox_is_copied(home, copy, join):
+    maildir = home.home(ANNA) / "Maildir"
+    home.adm(f"mailbox create -u {ANNA} Work")
+    join()
+    # With young directories Dovecot would read its index again, and notice the change.
+    for name in ("new", "cur"):
+        os.utime(maildir / name, (1, 1))
+
+    with ThreadPoolExecutor() as pool, closing(SyncLock(maildir / ".Work")) as work:
+        runs = pool.submit(join, runs=3)
+        eventually(work.has_waiter)  # the first run is done with the INBOX
+        home.adm(f"acl set -u {ANNA} INBOX user=bo lookup read")
+        with closing(SyncLock(maildir)) as inbox:
+            work.close()
+            eventually(inbox.has_waiter)  # the second run has opened it
+            home.adm(f"acl set -u {ANNA} INBOX user=li lookup read")
+    runs.result()
+    assert "user=li" in copy.adm(f"acl get -u {ANNA} INBOX")
 
 
 def test_a_user_whom_one_dovecot_does_not_know_is_named(join):

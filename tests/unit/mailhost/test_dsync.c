@@ -19,6 +19,9 @@
 #define GREETING     "\n+\nVERSION\tdsync\t"
 #define USER_COMMAND "user\t-f\tuser\tanna\n"
 #define COPY_COMMAND "dsync-server\t-uanna\t-T\t60\n"
+/* States of one mailbox, up to these MODSEQs. */
+#define STATE_5 "AQAAABEREREREREREREREREREREHAAAAAwAAAAUAAAAAAAAAAAAAAAAAAAADAAAAqsyh4Q=="
+#define STATE_6 "AQAAABEREREREREREREREREREREHAAAAAwAAAAYAAAAAAAAAAAAAAAAAAAADAAAAYIEITg=="
 
 static char dir[] = "/tmp/mq-test-dsync-XXXXXX";
 static struct feed_config config;
@@ -140,6 +143,13 @@ static int connected(void)
     return fd;
 }
 
+/* Each run at home begins so. */
+static void lists(int fd)
+{
+    hears(fd, "\tanna\tmailbox status\t--\thighestmodseq guid\t*\n");
+    says(fd, "INBOX\t5\t11111111111111111111111111111111\t\n+\n");
+}
+
 /* Reads the command of a run at home. Returns Dovecot's connection to the address that it names. */
 static int dials(int fd, const char *user, const char *state)
 {
@@ -212,6 +222,7 @@ static int stream_of_copy(void)
 static int stream_of_home(int fd, const char *state)
 {
     unsigned n = opens;
+    lists(fd);
     int stream = dials(fd, "anna", state);
     until(&opens, n + 1);
     return stream;
@@ -258,20 +269,20 @@ static void home_keeps_its_connection_and_gives_each_run_the_state_of_the_last(v
     CHECK_OK(dsync_write(&dsync, "\n+\nthanks", 9));
     until(&drains, 1);
     hears(stream, "\n+\nthanks");
-    says(fd, "QUJD=\t\n+\n"); /* the answer may come before the end of the stream */
+    says(fd, STATE_5 "\t\n+\n"); /* the answer may come before the end of the stream */
     says(stream, "last");
     close(stream);
     until_ended(DSYNC_OK, "");
     CHECK_STR_EQ(got, "last");
-    CHECK_EQ(dsync.state.size, 5u);
-    CHECK_MEM_EQ(dsync.state.data, "QUJD=", 5);
+    CHECK_EQ(dsync.state.size, strlen(STATE_5));
+    CHECK_MEM_EQ(dsync.state.data, STATE_5, strlen(STATE_5));
 
-    start_home("QUJD=");
-    stream = stream_of_home(fd, "QUJD=");
+    start_home(STATE_5);
+    stream = stream_of_home(fd, STATE_5);
     close(stream);
-    says_slowly(fd, "QUJE\t\n+\n");
+    says_slowly(fd, STATE_6 "\t\n+\n"); /* this is more than the listing had */
     until_ended(DSYNC_OK, "");
-    CHECK_MEM_EQ(dsync.state.data, "QUJE", 4);
+    CHECK_MEM_EQ(dsync.state.data, STATE_5, strlen(STATE_5));
     finish();
     CHECK_EQ(recv(fd, got, 1, 0), 0); /* its worker has ended */
     close(fd);
@@ -354,6 +365,7 @@ static void each_answer_of_dovecot_has_its_end(void)
         start_home("");
         fd = connected();
     }
+    lists(fd);
     hears(fd, "\tanna\tsync\t");
     says(fd, "\n-NOUSER\n"); /* without any stream */
     until_ended(DSYNC_NO_USER, NULL);
@@ -634,6 +646,7 @@ static void a_state_that_is_too_big_is_left_out(void)
     CHECK_EQ(dsync.state.size, 0u);
     big[DSYNC_STATE_MAX] = '\0'; /* the biggest one */
     start_home(big);
+    lists(fd);
     for (size_t n = 0; n < DSYNC_STATE_MAX;) {
         ssize_t heard = recv(fd, big, DSYNC_STATE_MAX, 0);
         CHECK(heard > 0);

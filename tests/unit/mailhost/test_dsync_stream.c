@@ -1,7 +1,7 @@
 /* The parser of dsync's stream: fields, escapes, bodies, and what it refuses. */
 #include "mailhost/dovecot/dsync_stream.h"
 
-#include "mailhost/dovecot/dsync_state.h"
+#include "mailhost/base/dsync_state.h"
 #include "tests/lib/check.h"
 
 #define GREETING                           \
@@ -187,9 +187,33 @@ static void a_state_has_the_digest_of_the_listing_that_its_run_saw(void)
     CHECK(digest != empty + dsync_state_part(&(struct uuid){{1}}, 11, 12));
 }
 
+/* Mailboxes 1, 2 and 3 have the MODSEQs 12, 20 and 30. Python has encoded both states. */
+static void a_state_claims_no_more_than_the_listing_before_its_run(void)
+{
+    char state[] =
+        "AQAAAAEAAAAAAAAAAAAAAAAAAAAHAAAACQAAAAwAAAAAAAAAAAAAAAAAAAADAAAA"
+        "AgAAAAAAAAAAAAAAAAAAAAcAAAAFAAAAFAAAAAAAAAAAAAAAAAAAAAUAAAADAAAA"
+        "AAAAAAAAAAAAAAAABwAAAAgAAAAeAAAAAAAAAAAAAAAAAAAACAAAAFEX2KY=";
+    static const char limited[] =
+        "AQAAAAEAAAAAAAAAAAAAAAAAAAAHAAAACQAAAAsAAAAAAAAAAAAAAAAAAAADAAAA"
+        "AgAAAAAAAAAAAAAAAAAAAAcAAAAFAAAAFAAAAAAAAAAAAAAAAAAAAAUAAAADAAAA"
+        "AAAAAAAAAAAAAAAABwAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAKmqOHY=";
+    dsync_state_limit(state, (struct dsync_listed[]){{{{2}}, 21}, {{{4}}, 1}, {{{1}}, 11}}, 3);
+    CHECK(strcmp(state, limited) == 0);
+}
+
+static void a_state_of_an_unknown_format_is_dropped(void)
+{
+    char state[] = "AgAAAAEAAAAAAAAAAAAAAAAAAAAHAAAA";
+    dsync_state_limit(state, (struct dsync_listed[]){{{{1}}, 11}}, 1);
+    CHECK(state[0] == '\0');
+}
+
 CHECK_MAIN
 {
     RUN(a_state_has_the_digest_of_the_listing_that_its_run_saw);
+    RUN(a_state_claims_no_more_than_the_listing_before_its_run);
+    RUN(a_state_of_an_unknown_format_is_dropped);
     RUN(the_greeting_tells_the_order_of_the_fields);
     RUN(an_absent_field_is_not_an_empty_one);
     RUN(a_line_may_come_in_pieces);
