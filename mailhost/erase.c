@@ -69,7 +69,8 @@ static bool list_folders(struct erase *x, const struct feed_config *c)
 {
     buffer_clear(&x->folders);
     x->folders_n = x->messages = 0;
-    bool listed = list_namespace(x, c->names.prefix);
+    bool listed = list_namespace(x, c->names.prefix) &&
+                  (doveadm_server_lists_inbox(c->names.prefix) || list_namespace(x, NULL));
     for (unsigned i = 0; listed && i < c->copy_namespaces.n; i++) {
         const char *item = c->copy_namespaces.items[i];
         listed = strchr(item, '=') != NULL || list_namespace(x, item);

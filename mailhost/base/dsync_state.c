@@ -88,12 +88,10 @@ void dsync_state_limit(char *state, struct dsync_listed *listed, size_t listed_n
         read_bytes(text, at, sizeof(row), row);
         const struct dsync_listed *l =
             bsearch(row, listed, listed_n, sizeof(*listed), compare_guids);
-        if (l == NULL) { /* dsync takes these zeros for a mailbox that is not in the state */
-            memset(row + AT_LAST_UID, 0, sizeof(row) - AT_LAST_UID);
-        } else if (l->highestmodseq < get_le64(row + AT_MODSEQ)) {
+        if (l != NULL && l->highestmodseq < get_le64(row + AT_MODSEQ)) {
             put_le64(row + AT_MODSEQ, l->highestmodseq);
+            write_bytes(text, at, sizeof(row), row);
         }
-        write_bytes(text, at, sizeof(row), row);
         crc = crc32(crc, row, sizeof(row));
     }
     put_le32(row, (uint32_t)crc);

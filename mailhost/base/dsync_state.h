@@ -26,7 +26,8 @@ uint64_t dsync_state_digest(struct bytes state);
  * dsync can take the new HIGHESTMODSEQ without sending that change. No later run would send it.
  *
  * So this lowers each MODSEQ in `state` to the one in `listed`. The next run then repeats what has
- * changed since the listing. It compares all of a mailbox that `listed` lacks.
+ * changed since the listing. A mailbox that `listed` lacks keeps its MODSEQ. It is either new, and
+ * so the run has sent all of it, or Dovecot cannot list it.
  * state: a string, changed in place. listed: sorted by the call. */
 void dsync_state_limit(char *state, struct dsync_listed *listed, size_t listed_n);
 

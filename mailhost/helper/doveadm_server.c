@@ -461,8 +461,16 @@ const char *doveadm_value(char *answer, size_t size, size_t *at)
  * `INBOX/`. With two patterns Dovecot compares each folder of the user. */
 bool doveadm_server_list(struct doveadm_server *s, const char *fields, const char *prefix)
 {
-    char pattern[SETTING_ITEM_MAX + 1];
-    const char *inbox = strncmp(prefix, "INBOX", strlen("INBOX")) == 0 ? "INBOX" : NULL;
-    snprintf(pattern, sizeof(pattern), "%s*", prefix);
+    char pattern[SETTING_ITEM_MAX + 1] = "INBOX";
+    const char *inbox = NULL;
+    if (prefix != NULL) {
+        snprintf(pattern, sizeof(pattern), "%s*", prefix);
+        inbox = prefix[0] != '\0' && doveadm_server_lists_inbox(prefix) ? "INBOX" : NULL;
+    }
     return doveadm_server_run(s, WORDS("mailbox status", "--", fields, pattern, inbox));
+}
+
+bool doveadm_server_lists_inbox(const char *prefix)
+{
+    return prefix[0] == '\0' || strncmp(prefix, "INBOX", strlen("INBOX")) == 0;
 }

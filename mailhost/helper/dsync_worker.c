@@ -38,6 +38,7 @@ struct worker {
     struct stamps stamps;
     uint64_t kept;
     struct dsync_listed listed[LISTED_MAX];
+    size_t listed_n;
     uint64_t resolved[RESOLVED_MAX]; /* hashes of names that Dovecot resolves to themselves */
 };
 
@@ -139,25 +140,32 @@ static bool run_sync(struct worker *w, const struct dsync_order *o, const char *
     return sent && doveadm_server_receive(s);
 }
 
-/* Fills w->listed with the mailboxes that a run copies, and returns their number. A listing that
- * fails stops no run: a mailbox that is missing here only costs time in the next one. */
-static size_t list_modseqs(struct worker *w, const struct dsync_order *o)
+/* A damaged folder makes the command fail, but it still prints all others. */
+static void list_namespace(struct worker *w, const char *prefix)
 {
     struct doveadm_server *s = &w->dovecot;
-    struct setting_list more;
-    size_t n = 0;
-    feed_config_namespaces(s->config, o->user, &more);
-    for (unsigned i = 0; i <= more.n; i++) {
-        (void)doveadm_server_list(s, "highestmodseq guid",
-                                  i == 0 ? o->names.prefix : more.items[i - 1]);
-        while (n < LISTED_MAX && doveadm_server_value(s) != NULL) { /* the name */
-            const char *modseq = doveadm_server_value(s), *guid = doveadm_server_value(s);
-            if (guid != NULL && uuid_parse(guid, &w->listed[n].guid)) {
-                w->listed[n++].highestmodseq = strtoull(modseq, NULL, 10);
-            }
+    (void)doveadm_server_list(s, "highestmodseq guid", prefix);
+    while (w->listed_n < LISTED_MAX && doveadm_server_value(s) != NULL) { /* the name */
+        const char *modseq = doveadm_server_value(s), *guid = doveadm_server_value(s);
+        if (guid != NULL && uuid_parse(guid, &w->listed[w->listed_n].guid)) {
+            w->listed[w->listed_n++].highestmodseq = strtoull(modseq, NULL, 10);
         }
     }
-    return n;
+}
+
+/* Fills w->listed with the mailboxes that a run copies. */
+static void list_modseqs(struct worker *w, const struct dsync_order *o)
+{
+    struct setting_list more;
+    feed_config_namespaces(w->dovecot.config, o->user, &more);
+    w->listed_n = 0;
+    if (!doveadm_server_lists_inbox(o->names.prefix)) {
+        list_namespace(w, NULL);
+    }
+    list_namespace(w, o->names.prefix);
+    for (unsigned i = 0; i < more.n; i++) {
+        list_namespace(w, more.items[i]);
+    }
 }
 
 /* The new state takes the place of the old one. It is empty if it does not fit.
@@ -167,14 +175,14 @@ static size_t list_modseqs(struct worker *w, const struct dsync_order *o)
 static bool run_home(struct worker *w, const struct dsync_order *o, char *state)
 {
     const char *full = state[0] == '\0' ? "-f" : NULL;
-    size_t listed_n = list_modseqs(w, o);
+    list_modseqs(w, o);
     if (!run_sync(w, o, WORDS("-x", "*" WORK_FOLDER "*", "-s", state, full))) {
         return false;
     }
     const char *printed = doveadm_server_value(&w->dovecot);
     snprintf(state, DSYNC_STATE_MAX + 1, "%s",
              printed != NULL && strlen(printed) <= DSYNC_STATE_MAX ? printed : "");
-    dsync_state_limit(state, w->listed, listed_n);
+    dsync_state_limit(state, w->listed, w->listed_n);
     return true;
 }
 

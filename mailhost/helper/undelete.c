@@ -68,7 +68,7 @@ static bool list_folders(struct doveadm_server *s, const char *prefix, struct li
 {
     const char *name, *messages, *guid;
     bool answered = doveadm_server_list(s, "messages guid", prefix);
-    if (!answered && strcmp(prefix, KEPT_PREFIX) == 0) {
+    if (!answered && prefix != NULL && strcmp(prefix, KEPT_PREFIX) == 0) {
         return false;
     }
     while ((name = doveadm_server_value(s)) != NULL &&
@@ -326,7 +326,8 @@ static bool find_lacking(struct doveadm_server *s, const struct dsync_order *o,
     bool moved = o->undelete.moved && strcmp(folder->name, UNDELETE_UNKNOWN_NAME) != 0;
     struct setting_list more; /* not all namespaces: a virtual folder would show the lent mail */
     feed_config_namespaces(s->config, s->user, &more);
-    if (!list_folders(s, o->names.prefix, known)) {
+    if (!list_folders(s, o->names.prefix, known) ||
+        (!doveadm_server_lists_inbox(o->names.prefix) && !list_folders(s, NULL, known))) {
         return false;
     }
     for (unsigned i = 0; i < more.n; i++) {

@@ -62,3 +62,21 @@ def test_root_erases_one_copy_and_no_home(sites, beijing, shanghai, ledger, seed
     eventually(lambda: "cannot find the folders" in erase(shanghai, BO, code=1))
     erase(shanghai, BO, "--yes")
     assert not (copy.kept / BO).exists()
+
+
+@pytest.mark.seconds(15)
+def test_undelete_and_erase_find_an_inbox_outside_the_prefix(sites, beijing, shanghai, cluster):
+    home, copy = beijing.dovecot, shanghai.dovecot
+    sites.start(ANNA, nodes=THREE_NODES, format="sdbox",
+                dovecot=lambda _: "namespace inbox {\n  prefix = Mail/\n}")
+    home.deliver(ANNA, 3)
+    sites.wait_until_equal(ANNA)
+    home.adm(f"expunge -u {ANNA} mailbox INBOX uid 1")
+    eventually(lambda: copy.number(ANNA, "messages"), equals=2)
+    cluster.change(f"undelete {ANNA} --since 1h", confirm=ANNA)
+    eventually(lambda: copy.number(ANNA, "messages"), equals=3)
+    eventually(cluster.says_all_mail_is_twice)
+
+    beijing.feed.stop()
+    assert "3 messages in" in erase(shanghai, ANNA, "--yes")
+    assert copy.number(ANNA, "messages") == 0

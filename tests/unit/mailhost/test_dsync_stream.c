@@ -197,7 +197,7 @@ static void a_state_claims_no_more_than_the_listing_before_its_run(void)
     static const char limited[] =
         "AQAAAAEAAAAAAAAAAAAAAAAAAAAHAAAACQAAAAsAAAAAAAAAAAAAAAAAAAADAAAA"
         "AgAAAAAAAAAAAAAAAAAAAAcAAAAFAAAAFAAAAAAAAAAAAAAAAAAAAAUAAAADAAAA"
-        "AAAAAAAAAAAAAAAABwAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAKmqOHY=";
+        "AAAAAAAAAAAAAAAABwAAAAgAAAAeAAAAAAAAAAAAAAAAAAAACAAAALpev5g=";
     dsync_state_limit(state, (struct dsync_listed[]){{{{2}}, 21}, {{{4}}, 1}, {{{1}}, 11}}, 3);
     CHECK(strcmp(state, limited) == 0);
 }
