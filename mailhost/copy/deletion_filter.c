@@ -247,6 +247,24 @@ static enum status pass_flags(struct deletion_filter *b, const struct dsync_item
     return dsync_stream_write(&b->home, 'C', value, out);
 }
 
+static enum status on_attribute(struct deletion_filter *b, const struct dsync_item *item,
+                                struct buffer *out)
+{
+    char above[24];
+    struct bytes value[ITEM_FIELDS];
+    uint64_t modseq;
+    if (item->value[ITEM_TYPE].size == 0 || item->value[ITEM_KEY].data == NULL) {
+        return STATUS_MALFORMED;
+    }
+    if (dsync_number(item->value[ITEM_MODSEQ], &modseq) && modseq > b->copy_box.modseq) {
+        return pass(b, item, out);
+    }
+    memcpy(value, item->value, sizeof(value));
+    snprintf(above, sizeof(above), "%" PRIu64, b->copy_box.modseq + 1);
+    value[ITEM_MODSEQ] = bytes_of(above);
+    return dsync_stream_write(&b->home, 'A', value, out);
+}
+
 /* Dovecot panics at a GUID that it cannot read. */
 static enum status on_expunge(struct deletion_filter *b, const struct dsync_item *item)
 {
@@ -579,7 +597,7 @@ static const struct {
     {DELETION_FILTER_MAILBOXES, 'B', DELETION_FILTER_ATTRIBUTES, on_box},
     {DELETION_FILTER_MAILBOXES, ITEM_END, DELETION_FILTER_DONE, pass},
     {DELETION_FILTER_ATTRIBUTES, 'B', DELETION_FILTER_ATTRIBUTES, on_box},
-    {DELETION_FILTER_ATTRIBUTES, 'A', DELETION_FILTER_ATTRIBUTES, pass},
+    {DELETION_FILTER_ATTRIBUTES, 'A', DELETION_FILTER_ATTRIBUTES, on_attribute},
     {DELETION_FILTER_ATTRIBUTES, ITEM_END, DELETION_FILTER_CHANGES, pass},
     {DELETION_FILTER_CHANGES, 'C', DELETION_FILTER_CHANGES, on_change},
     {DELETION_FILTER_CHANGES, ITEM_END, DELETION_FILTER_MAILS, on_change},

@@ -57,6 +57,10 @@
     X(TYPE, "type")                             \
     X(UID, "uid")                               \
     X(GUID, "guid")                             \
+    X(KEY, "key")                               \
+    X(VALUE, "value")                           \
+    X(DELETED, "deleted")                       \
+    X(CHANGED, "last_change")                   \
     X(STREAM, "stream")                         \
     X(HIGHESTMODSEQ, "highest_modseq")          \
     X(HEADERS, "hdr_hash")                      \

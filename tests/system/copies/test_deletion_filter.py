@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from lib.dovecot import Dovecot, versions
+from lib.dovecot import Dovecot, versions, with_attributes
 from lib.lab import run
 
 ANNA = "anna@beijing.test"
@@ -28,6 +28,7 @@ class Pair:
         self.state, self.runs = "", 0
         for dovecot in (self.home, self.copy):
             dovecot.version, dovecot.format = version, "maildir"
+            dovecot.config.append(with_attributes)
             dovecot.start(ANNA)
 
     def begin_with(self, *folders):
@@ -148,3 +149,14 @@ def test_the_flags_of_the_home_win_although_the_copy_is_ahead(pair):
     for change in ("add", "remove", "add"):
         pair.home.adm(rf"flags {change} -u {ANNA} '\Seen Urgent' mailbox INBOX uid 4")
         assert pair.run() == "done" and pair.is_equal()
+
+
+@pytest.mark.parametrize("with_state", [True, False], ids=["state", "no-state"])
+def test_the_last_script_of_one_second_wins_although_the_copy_is_ahead(pair, with_state):
+    pair.begin_with("INBOX")
+    pair.copy.adm(f"mailbox update -u {ANNA} --min-highest-modseq 1000 INBOX")
+    for _ in range(3):
+        pair.home.set_attributes(ANNA)
+        os.utime(pair.home.home(ANNA) / "sieve/filter.sieve", (10**9, 10**9))
+        assert pair.run(with_state) == "done"
+        assert pair.copy.attributes(ANNA) == pair.home.attributes(ANNA)

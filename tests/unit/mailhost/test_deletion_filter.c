@@ -18,7 +18,7 @@
     "\tsubscribed\tlast_subscription_change\n"                          \
     "Dhierarchy_sep\tescape_char\tmailboxes\tdirs\tunsubscribes\n"      \
     "Bmailbox_guid\tuid_next\tmessages_count\thighest_modseq\n"         \
-    "Atype\tkey\tstream\n"                                              \
+    "Atype\tkey\tstream\tvalue\tdeleted\tlast_change\tmodseq\n"         \
     "Ctype\tuid\tguid\tmodseq\tadd_flags\tremove_flags\tfinal_flags\n"  \
     "Rguid\tuid\n"                                                      \
     "Mguid\tuid\tstream\n"                                              \
@@ -222,6 +222,19 @@ static void a_change_of_flags_wins_although_the_copy_is_ahead(void)
     open_inbox("S" INBOX "\t30\t30\n", INBOX "\t31\t30\t71", INBOX "\t31\t30\t70");
     CHECK_OK(home("Cf\t1\tx\t69\t8\nCf\t2\ty\t70\t\002\t8\nCf\t3\tz\t75\t8\n"));
     CHECK(passed("Cf\t1\tx\t71\t8\nCf\t2\ty\t71\t\002\t8\nCf\t3\tz\t75\t8\n"));
+}
+
+static void an_attribute_wins_although_the_copy_is_ahead(void)
+{
+    begin("");
+    trees("NINBOX\ty\t" INBOX "\t31\n", "D/\t%\n", "NINBOX\ty\t" INBOX "\t31\n");
+    CHECK_OK(home("B" INBOX "\t31\t30\t75\n"));
+    CHECK_OK(copy("B" INBOX "\t31\t30\t70\n"));
+    CHECK_OK(home("Ap\tsieve\t\t\002\t\002\t99\t70\nkeep;\r\n.\r\n"));
+    CHECK(passed("Ap\tsieve\t\t\002\t\002\t99\t71\nkeep;\r\n.\r\n"));
+    CHECK_OK(home("As\tacl\t\002\t\002\t\nAp\tnote\t\002\tx\t\002\t\002\t75\n"));
+    CHECK(passed("As\tacl\t\002\t\002\t\t\002\t71\nAp\tnote\t\002\tx\t\002\t\002\t75\n"));
+    CHECK_EQ(home("Ap\n"), STATUS_MALFORMED);
 }
 
 /* ---- folders ---- */
@@ -620,6 +633,7 @@ CHECK_MAIN
     RUN(a_run_that_brings_mail_home_may_only_read);
     RUN(the_flags_of_a_former_home_give_way);
     RUN(a_change_of_flags_wins_although_the_copy_is_ahead);
+    RUN(an_attribute_wins_although_the_copy_is_ahead);
     RUN(a_folder_that_is_merely_missing_passes);
     RUN(the_home_decides_names_and_subscriptions);
     RUN(a_subscription_without_a_mailbox_ends_unless_the_home_has_it);
