@@ -4,6 +4,7 @@
 
 #include "proto/tls_digest.h"
 
+#define ESCAPE '\001'
 #define ABSENT '\002'
 
 static const char *const field_names[ITEM_FIELDS] = {
@@ -111,6 +112,18 @@ static enum status read_fields(struct dsync_stream *s, struct bytes line)
     return OK;
 }
 
+/* Dovecot writes each value in one way only, but it reads other ways too. It takes \001\002 for an
+ * absent field, for example. We would then take the next items for a body, and let them pass. */
+static bool is_canonical(struct bytes value)
+{
+    bool canonical = value.size < 2 || value.data[0] != ABSENT || value.data[1] == ABSENT;
+    for (size_t i = 0; canonical && i < value.size; i++) {
+        canonical = value.data[i] != ESCAPE ||
+                    (i + 1 < value.size && memchr("1trn", value.data[i + 1], 4) != NULL);
+    }
+    return canonical;
+}
+
 static enum status read_item(struct dsync_stream *s, struct bytes line, struct dsync_item *item)
 {
     int kind = line.size == 0 ? -1 : kind_index(line.data[0]);
@@ -124,7 +137,7 @@ static enum status read_item(struct dsync_stream *s, struct bytes line, struct d
     item->kind = (char)line.data[0];
     struct bytes rest = {line.size == 1 ? NULL : line.data + 1, line.size - 1}, value;
     for (unsigned i = 0; take_part(&rest, &value); i++) {
-        if (i >= s->columns_n[kind]) {
+        if (i >= s->columns_n[kind] || !is_canonical(value)) {
             return STATUS_MALFORMED;
         }
         if (value.size != 1 || value.data[0] != ABSENT) {
@@ -234,7 +247,7 @@ enum status dsync_escape(struct bytes text, struct buffer *out)
     enum status status = OK;
     for (size_t i = 0; i < text.size && status == OK; i++) {
         uint8_t c = text.data[i];
-        char pair[] = {'\001', c < sizeof(letters) ? letters[c] : '\0'};
+        char pair[] = {ESCAPE, c < sizeof(letters) ? letters[c] : '\0'};
         status = pair[1] != '\0' ? buffer_append(out, pair, 2) : buffer_append(out, &c, 1);
     }
     return status;

@@ -11,9 +11,9 @@
  * The order of the fields depends on the version of Dovecot, so the names in the greeting count.
  * \002 is a field that is absent. Values stay escaped: \001t is a tab, \001n a line feed.
  *
- * A stream that breaks these rules is MALFORMED. So is an item with an unknown letter, and a
- * greeting that names a kind or a field twice, or escapes a name. Nothing may pass that Dovecot
- * could read in another way than we do. */
+ * A stream that breaks these rules is MALFORMED. So is an item with an unknown letter or a needless
+ * escape, and a greeting that names a kind or a field twice, or escapes a name. Nothing may pass
+ * that Dovecot could read in another way than we do. */
 #ifndef MQ_MAILHOST_DOVECOT_DSYNC_STREAM_H
 #define MQ_MAILHOST_DOVECOT_DSYNC_STREAM_H
 

@@ -115,6 +115,18 @@ static void what_we_do_not_understand_is_refused(void)
     CHECK_EQ(take("Nna\0me\n", 7), STATUS_MALFORMED);
 }
 
+static void a_value_that_dovecot_would_read_in_another_way_is_refused(void)
+{
+    static const char *const lines[] = {"M1\t\001\002\n", "M1\t\002\0010\n", "M1\t\002\001\n",
+                                        "N\001INBOX\n",   "N\002INBOX\n",    "NINBOX\0010\n"};
+    for (size_t i = 0; i < sizeof(lines) / sizeof(*lines); i++) {
+        begin();
+        CHECK_EQ(take_text(lines[i]), STATUS_MALFORMED);
+    }
+    begin();
+    CHECK_OK(take_text("N\002\002a\0011\001t\001r\001n\002\n"));
+}
+
 static void another_major_version_is_refused(void)
 {
     dsync_stream_init(&stream);
@@ -219,6 +231,7 @@ CHECK_MAIN
     RUN(a_line_may_come_in_pieces);
     RUN(a_body_ends_at_a_line_with_one_dot);
     RUN(what_we_do_not_understand_is_refused);
+    RUN(a_value_that_dovecot_would_read_in_another_way_is_refused);
     RUN(another_major_version_is_refused);
     RUN(a_line_has_a_maximum);
     RUN(an_item_is_written_as_the_sender_would);
