@@ -9,6 +9,11 @@
 #include "base/text.h"
 #include "mailhost/helper/doveadm_command.h"
 
+#define SIEVE_SCRIPTS "vendor/vendor.dovecot/pvt/server/sieve/files/" /* their keys begin so */
+
+/* Later than any change of the copy. */
+static const struct bytes far_future = {(const uint8_t *)"9999999999", 10};
+
 void deletion_filter_init(struct deletion_filter *b, const struct deletion_filter_rules *rules)
 {
     *b = (struct deletion_filter){.rules = *rules};
@@ -247,21 +252,26 @@ static enum status pass_flags(struct deletion_filter *b, const struct dsync_item
     return dsync_stream_write(&b->home, 'C', value, out);
 }
 
+/* Dovecot 2.4 sends no time for a deleted Sieve script, so the script of the copy would count as
+ * newer. Other attributes keep their time, because the copy would give ours to their files. */
 static enum status on_attribute(struct deletion_filter *b, const struct dsync_item *item,
                                 struct buffer *out)
 {
     char above[24];
     struct bytes value[ITEM_FIELDS];
     uint64_t modseq;
-    if (item->value[ITEM_TYPE].size == 0 || item->value[ITEM_KEY].data == NULL) {
-        return STATUS_MALFORMED;
-    }
-    if (dsync_number(item->value[ITEM_MODSEQ], &modseq) && modseq > b->copy_box.modseq) {
-        return pass(b, item, out);
-    }
     memcpy(value, item->value, sizeof(value));
-    snprintf(above, sizeof(above), "%" PRIu64, b->copy_box.modseq + 1);
-    value[ITEM_MODSEQ] = bytes_of(above);
+    if (value[ITEM_TYPE].size == 0 || value[ITEM_KEY].data == NULL) {
+        return STATUS_MALFORMED; /* Dovecot needs both */
+    }
+    if (!dsync_number(value[ITEM_MODSEQ], &modseq) || modseq <= b->copy_box.modseq) {
+        snprintf(above, sizeof(above), "%" PRIu64, b->copy_box.modseq + 1);
+        value[ITEM_MODSEQ] = bytes_of(above);
+    }
+    if (value[ITEM_DELETED].data != NULL && value[ITEM_CHANGED].data == NULL &&
+        contains(value[ITEM_KEY], SIEVE_SCRIPTS)) {
+        value[ITEM_CHANGED] = far_future;
+    }
     return dsync_stream_write(&b->home, 'A', value, out);
 }
 
@@ -332,9 +342,6 @@ static enum status on_change(struct deletion_filter *b, const struct dsync_item 
 }
 
 /* ---- the trees of folders ---- */
-
-/* Later than any change of the copy. */
-static const struct bytes far_future = {(const uint8_t *)"9999999999", 10};
 
 static enum status on_home_node(struct deletion_filter *b, const struct dsync_item *item,
                                 struct buffer *out)

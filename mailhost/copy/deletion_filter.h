@@ -22,8 +22,8 @@
  * the copy, for good. So the filter lets the copy rename the old one first, to NAME-GUID.
  *
  * The home decides the flags, too. dsync believes the higher MODSEQ, and that of the copy may be
- * ahead. So a change of flags gets a MODSEQ above that of the copy. So does an attribute, such as a
- * Sieve script: its MODSEQ decides between two changes in one second.
+ * ahead. So a change of flags gets a MODSEQ above that of the copy. An attribute, such as a Sieve
+ * script, gets such a MODSEQ too. It decides between two changes in one second.
  *
  * dsync ends at a message that Dovecot cannot read. So the filter leaves out those that are known.
  *

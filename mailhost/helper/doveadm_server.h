@@ -91,9 +91,9 @@ bool doveadm_server_expect(struct doveadm_server *s, const char *text);
 bool doveadm_server_imitate(struct doveadm_server *s, int fd);
 /* Returns which of the two can be read, or has ended; -1: neither within `ms` (-1: no limit). */
 int doveadm_server_wait(struct doveadm_server *s, int one, int other, int ms);
-/* Asks for these fields of all folders of the namespace. prefix NULL: of the INBOX alone. */
+/* Asks for these fields of all folders of the namespace. A NULL prefix means the INBOX alone. */
 bool doveadm_server_list(struct doveadm_server *s, const char *fields, const char *prefix);
-/* Does the list of the user's own namespace have the INBOX? Not with a prefix like `Mail/`. */
+/* Does the list of the user's own namespace have the INBOX? A prefix like `Mail/` hides it. */
 bool doveadm_server_lists_inbox(const char *prefix);
 
 #endif

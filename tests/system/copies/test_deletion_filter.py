@@ -160,3 +160,16 @@ def test_the_last_script_of_one_second_wins_although_the_copy_is_ahead(pair, wit
         os.utime(pair.home.home(ANNA) / "sieve/filter.sieve", (10**9, 10**9))
         assert pair.run(with_state) == "done"
         assert pair.copy.attributes(ANNA) == pair.home.attributes(ANNA)
+
+
+def test_scripts_go_and_come_back_although_the_copy_is_ahead(pair):
+    def scripts(dovecot):
+        return sorted(dovecot.adm(f"sieve list -u {ANNA}").splitlines())
+
+    pair.begin_with("INBOX")
+    pair.copy.adm(f"mailbox update -u {ANNA} --min-highest-modseq 1000 INBOX")
+    # A script that is renamed while it is active loses that mark (docs/copying.md).
+    for verb, words in [("put", "a"), ("delete", "a"), ("put", "-a a"), ("deactivate", ""),
+                        ("rename", "a b"), ("activate", "b"), ("delete", "-a b"), ("put", "-a b")]:
+        pair.home.adm(f"sieve {verb} -u {ANNA} {words}", input="keep;\n")
+        assert pair.run() == "done" and scripts(pair.copy) == scripts(pair.home), (verb, words)
