@@ -67,6 +67,16 @@ class Writers(contextlib.AbstractContextManager):
                    for _, _, home in each.writes)
 
 
+def wait_for_the_copy(cluster, site):
+    """A user does not move if the copy is a minute behind (failover.max_lag). The last round can
+    leave it so: a lock file of a killed Dovecot can stop the copying for two minutes."""
+    def is_close():
+        row = cluster.copy_status(site.name)
+        return not row["old"] and (row["behind_seconds"] or 0) < 30
+
+    eventually(is_close, seconds=300)
+
+
 def isolate(site, link, random):
     for name in (site.feed.name, *(node.name for node in site.cluster.nodes_at(site.name))):
         for routes in (f"{name}>*", f"*>{name}"):
@@ -107,6 +117,7 @@ def test_the_old_home_takes_no_write_after_the_new_one(sites, cluster, link, led
             fault = random.choice(list(FAULTS)[:None if full else -1])
             user, = (user for user in USERS if sites.home_of(user) is site)
             before = writers.homes()
+            wait_for_the_copy(cluster, site)
             eventually(sites.stage, equals="armed")
             print(f"{site.name} is {fault}.")
             FAULTS[fault](site, link, random)
@@ -151,6 +162,7 @@ def test_the_same_holds_under_systemd(machines, ledger, full):
             before = writers.homes()
             # After five cuts in a row, `status` rightly says FLAPPING for some minutes.
             eventually(lambda: machines.severity() in ("ok", "blue"), seconds=700)
+            wait_for_the_copy(machines, site)
             machines.wait_until_armed()
             print(f"{site.name} is {fault}.")
             for ends, port in routes:
