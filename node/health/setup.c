@@ -8,6 +8,7 @@
 struct hosts {
     const Mq__FeedStatus *largest; /* of those that copy: it is home to most users */
     const Mq__FeedStatus *unrouted, *unfenced, *unshadowed;
+    unsigned copying;
 };
 
 bool setup_can_pair(const Mq__StatusView *v)
@@ -38,6 +39,7 @@ static struct hosts find_hosts(const Mq__StatusView *v, const struct mail_sums *
                                      mail_sums_store(sums, h.largest->store).homes) {
             h.largest = f;
         }
+        h.copying++;
         h.unrouted = !f->can_route ? f : h.unrouted;
         h.unfenced = !f->can_fence ? f : h.unfenced;
         bool is_third = strcmp(record_partner(v, f->copy_to), f->store) != 0;
@@ -61,7 +63,8 @@ void setup_judge(const struct observation *o, const Mq__StatusView *v, const str
                  struct sentence *out_s)
 {
     struct hosts h = find_hosts(v, sums);
-    if (h.largest == NULL) {
+    /* The nodes refuse the mode `auto` until two hosts have reported that they copy. */
+    if (h.copying < (v->mode == MODE_AUTO ? 1 : 2)) {
         sentence_add(out_s, setup_can_pair(v) ? "clusterctl copy pair" : SETUP_SECOND_SITE);
     } else if (v->mode == MODE_AUTO) {
         if (h.unshadowed != NULL) {

@@ -50,8 +50,9 @@ static void each_step_waits_for_the_one_before(void)
     hosts[1].facts = &facts;
     CHECK_STR_EQ(step(), "clusterctl copy pair");
     hosts[0].copy_to = names[1];
-    hosts[1].copy_to = names[0];
     hosts[0].can_route = true;
+    CHECK_STR_EQ(step(), "clusterctl copy pair");
+    hosts[1].copy_to = names[0];
     CHECK(strstr(step(), "trial of mx2") != NULL);
     hosts[1].can_route = true;
     CHECK_STR_EQ(step(), "clusterctl config set users.shard 'queue/*=home *=sh'");
