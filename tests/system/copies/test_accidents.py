@@ -16,8 +16,8 @@ def test_mail_that_no_client_has_deleted_stays_until_it_is_released(sites, beiji
                                                                     cluster):
     sites.start(ANNA, format="maildir")
     beijing.dovecot.deliver(ANNA, 40)
-    sites.wait_until_equal(ANNA)
-    eventually(cluster.says_all_mail_is_twice)
+    sites.wait_until_read_back(ANNA)
+    beijing.feed.wait_for_sweeps(3)  # it trusts hints only after a whole look behind the first one
 
     # While a delivery locks the Maildir, Dovecot's listing counts the lost mail with the new.
     old_files = beijing.dovecot.message_files(ANNA)
@@ -30,8 +30,8 @@ def test_mail_that_no_client_has_deleted_stays_until_it_is_released(sites, beiji
     beijing.feed.thaw()
     time.sleep(3)  # nothing shows that the feed has looked
     lock.unlink()
-    eventually(cluster.held_users, equals={ANNA})
-    eventually(lambda: shanghai.dovecot.number(ANNA, "messages"), equals=42)
+    eventually(lambda: (cluster.held_users(), shanghai.dovecot.number(ANNA, "messages")),
+               equals=({ANNA}, 42))
 
     eventually(lambda: cluster.apply_plan(f"held release {ANNA}"))
     sites.wait_until_equal(ANNA)
