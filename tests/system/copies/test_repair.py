@@ -164,7 +164,7 @@ def test_an_emptied_inbox_is_held_although_a_repair_waits(sites, beijing, shangh
     cluster.change(f"repair {ANNA}", confirm=ANNA)
     beijing.feed.wait_for_sweeps(3)
     beijing.dovecot.adm(f"mailbox delete -u {ANNA} Old")  # it now waits for the repair
-    beijing.feed.wait_for_sweeps(3)  # a loss right after a delivery counts as the work of a client
+    beijing.feed.wait_for_sweeps(3)  # it trusts hints only after a whole look behind the first one
     beijing.loses_message_files(ANNA)
     eventually(cluster.held_users, equals={ANNA})
 
