@@ -454,18 +454,22 @@ static nfds_t prepare(int control, int *wait_ms)
     for (unsigned i = 0; i < links_n; i++) {
         polls[n++] = (struct pollfd){.fd = links[i].listener, .events = POLLIN};
     }
+    nfds_t used_n = n;
+    uint64_t now = now_ms();
     for (unsigned i = 0; i < PAIRS_MAX; i++) {
         struct pair *p = &pairs[i];
         bool used = p->link != NULL;
         for (int k = 0; k < 2; k++) {
             polls[n++] = (struct pollfd){.fd = used ? p->fd[k] : -1,
                                          .events = used ? wanted(p, k) : (short)0};
+            used_n = used ? n : used_n;
             if (used && !p->connecting && p->way[k].first != NULL) {
-                *wait_ms = 1;
+                uint64_t due_ms = p->way[k].first->due_ms, left = due_ms > now ? due_ms - now : 1;
+                *wait_ms = left < (uint64_t)*wait_ms ? (int)left : *wait_ms;
             }
         }
     }
-    return n;
+    return used_n;
 }
 
 static void serve(struct pair *p, const struct pollfd *f)
