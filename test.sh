@@ -70,8 +70,8 @@ run_ctest() {
     grep -vE '^ *[0-9]+/[0-9]+ Test.*Passed|^ *Start |sec\*proc|^$' "$log.log" | tail -n 200
 }
 
-# Most system tests wait for timers, so two of them share a core.
-presets=(gcc asan) labels=(unit house lint) options=(-n $((2 * $(nproc)))) paths=()
+# Most system tests wait for timers, so up to four of them share a core (tests/system/conftest.py).
+presets=(gcc asan) labels=(unit house lint) options=(-n $((4 * $(nproc)))) paths=()
 case ${1:-} in
     list) list; exit ;;
     quick)
@@ -98,7 +98,7 @@ for label in "${labels[@]}"; do
     done
 done
 heading "system tests"
-/usr/bin/python3 -m pytest "${paths[@]:-tests/system}" "${options[@]}" -v -rfEs --durations=10 \
+/usr/bin/python3 -m pytest "${paths[@]:-tests/system}" "${options[@]}" -v -rfEs \
     --junit-xml="$LOGS/system.xml"
 count "$LOGS/system.xml" $?
 finish

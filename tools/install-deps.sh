@@ -26,13 +26,13 @@ BUILD=(gcc libc6-dev 'pkgconf|pkg-config' cmake ninja-build ccache protobuf-c-co
        libevent-dev libspf2-dev libzstd-dev zlib1g-dev)
 TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs systemd groff-base zsh
       mmdebstrap perl python3-pytest python3-pytest-xdist python3-pytest-timeout shellcheck flake8
-      git)
+      git nftables)
 PACKAGE=(build-essential debhelper po-debconf)
 DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd dovecot-pop3d postfix haproxy python3 iproute2 jq
       openssl procps)
 SERVERS=(dovecot-sieve dovecot-managesieved dovecot-submissiond dovecot-sqlite dovecot-ldap
          slapd isync prometheus chromium chromium-driver python3-selenium fonts-inter
-         dnsmasq-base faketime rspamd tzdata) # of the system tests
+         dnsmasq-base libfaketime rspamd tzdata postfix-sqlite opendkim) # of system tests
 
 POLICY=/usr/sbin/policy-rc.d
 SAVED=/usr/sbin/policy-rc.d.before-mailquorum
@@ -282,7 +282,7 @@ switch_off() {
 
 install_packages() {
     local absent server
-    absent=$(missing_of dovecot-core postfix slapd haproxy prometheus)
+    absent=$(missing_of dovecot-core postfix slapd haproxy prometheus opendkim)
     say "installing: $*"
     if [[ $absent == *postfix* && " $* " == *' postfix '* ]]; then
         debconf-set-selections <<<'postfix postfix/main_mailer_type select No configuration'

@@ -15,6 +15,8 @@ Without root there is no namespace. Tests then draw their ports at random, and r
 
 import contextlib
 import ctypes
+import fcntl
+import itertools
 import os
 import re
 import signal
@@ -28,10 +30,12 @@ from xdist.scheduler import LoadScheduling
 
 TOP = Path(__file__).resolve().parents[2]
 LOGS = TOP / "build/test-logs"
+TURNS = 5  # an odd number, so that each turn has both versions of Dovecot
+IDLE_SHARE_MIN, START_WAIT_SECONDS_MAX = 0.15, 180
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 
-pytest_plugins = ["programs", "lib.containers", "lib.fixtures", "lib.old_commit"]
+pytest_plugins = ["programs", "times", "lib.containers", "lib.fixtures"]
 
 
 # ---- which tests run, in which order, and for how long -------------------------------------------
@@ -62,13 +66,16 @@ def has_dovecot_24():
     return subprocess.getoutput("/usr/sbin/dovecot --version").startswith("2.4")
 
 
-def is_left_out(item, named_files):
+def is_left_out(item, named_files, places):
     if item.get_closest_marker("dovecot23") and has_dovecot_24():
         return True
     if item.config.getoption("full"):
         return False
     if item.get_closest_marker("full_only"):
         return True
+    if item.get_closest_marker("in_turn"):
+        turn = os.environ.get("MQ_TURN")
+        return not turn or (next(places) + int(turn)) % TURNS != 0
     return bool(item.get_closest_marker("container")) and item.path not in named_files
 
 
@@ -76,7 +83,8 @@ def is_left_out(item, named_files):
 def pytest_collection_modifyitems(config, items):
     start = config.invocation_params.dir
     named_files = {(start / argument.split("::")[0]).resolve() for argument in config.args}
-    items[:] = [item for item in items if not is_left_out(item, named_files)]
+    places = itertools.count()
+    items[:] = [item for item in items if not is_left_out(item, named_files, places)]
     for item in items:
         # The limit only ends a test that hangs. A busy machine makes a good test much slower.
         item.add_marker(pytest.mark.timeout(min(10800, 600 + 6 * usual_seconds(item))))
@@ -101,6 +109,31 @@ class OneByOne(LoadScheduling):
 
 def pytest_xdist_make_scheduler(config, log):
     return OneByOne(config, log)
+
+
+def idle_share(seconds):
+    def ticks():
+        return [int(n) for n in Path("/proc/stat").read_text().split()[1:9]]
+
+    before = ticks()
+    time.sleep(seconds)
+    spent = [now - then for now, then in zip(ticks(), before)]
+    return sum(spent[3:5]) / max(1, sum(spent))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup():
+    """Most tests wait for timers, so a fast machine can run many. A slow one would miss leases.
+
+    The first two workers for each processor always work. Each other one starts a test only while
+    the processors have time left.
+    """
+    if int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]) >= 2 * len(os.sched_getaffinity(0)):
+        with (LOGS / "start.lock").open("w") as lock:
+            deadline = time.monotonic() + START_WAIT_SECONDS_MAX
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            while time.monotonic() < deadline and idle_share(1) < IDLE_SHARE_MIN:
+                pass
 
 
 @pytest.hookimpl(trylast=True)
@@ -168,6 +201,10 @@ class Network:
             subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
             # As systemd does. With the kernel's 10, a Postfix that logs to a file can deadlock.
             Path("/proc/sys/net/unix/max_dgram_qlen").write_text("512")
+
+    def is_own(self):
+        """A test with the mark `container` is in the network of the machine."""
+        return self.own is not None and namespace_of("thread-self") == os.fstat(self.own).st_ino
 
     def enter(self, namespace):
         if self.own is not None and LIBC.setns(namespace, CLONE_NEWNET) != 0:

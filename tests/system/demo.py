@@ -52,8 +52,9 @@ class Demo:
         heading("1. Beijing and Shanghai run Postfix, Dovecot and Mailquorum, in the mode auto.")
         for site in self.sites:
             site.dovecot.version = versions()[0]
-            for short_timer_of_tests in ("feed.lease_ttl", "dovecot.sweep_interval"):
-                del site.feed.settings[short_timer_of_tests]
+            del site.feed.settings["feed.lease_ttl"]  # a short timer of the tests
+        self.lab.routed_sweep_interval = "10s"
+        self.sites.retry_soon()  # a failover does not make Postfix try its deferred mail again
         self.sites.start(*self.users, format="maildir", postfix=True, mode="auto",
                          shadow="require")
         for site in self.sites:
@@ -82,7 +83,7 @@ class Demo:
         fire = time.monotonic()
         self.beijing.feed.freeze()  # so that each run has mail that was not copied
         last = {(anna.user, id) for id in anna.appends(at=self.beijing, count=3)}
-        self.beijing.burn()
+        self.beijing.kill()  # after burn(), the sessions that Shanghai has passed on would hang
         safe |= {(person.client.user, id) for person in self.people
                  for id in eventually(lambda: person.client.gets_mail(at=self.shanghai))}
         self.wait_until_all_read()

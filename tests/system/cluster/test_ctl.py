@@ -20,7 +20,7 @@ from lib.replicas import (ONE_SHARD, THREE_SITES, assign, broken_musts, leader_o
                           wait_until_all_follow)
 from lib.wait import eventually
 
-pytestmark = pytest.mark.unsanitized
+pytestmark = pytest.mark.sanitized()
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 EXIT_REFUSED, EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED, EXIT_OUTCOME_UNKNOWN = 20, 21, 22, 24
 EXIT_NO_ANSWER, EXIT_DENIED, EXIT_USAGE, EXIT_CONFIG = 30, 31, 64, 78

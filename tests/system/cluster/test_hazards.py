@@ -89,7 +89,7 @@ def passes(lab, program, test):
     return True
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(5)
 def test_each_hazard_has_a_test_that_passes_with_its_rule(lab):
     tests = {("test_log_hazards", test) for test in SWITCHED} | {row[:2] for row in EDITS}

@@ -50,7 +50,7 @@ def test_nothing_acknowledged_is_lost(cluster, lab, full, seed):
                    else [leader_of(cluster, whom)])
         print(f"kill {n} ({whom}):", *(node.name for node in victims))
         assert all(node.is_running() for node in nodes)
-        lab.burn(victims)
+        lab.kill(victims)
         time.sleep(lab.random.uniform(0.5, 1.5))
         start(victims)
 

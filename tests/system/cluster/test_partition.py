@@ -11,7 +11,7 @@ from lib.replicas import (DEFAULT_TIMERS, ONE_SHARD, THREE_SITES, assign, leader
 from lib.wait import eventually
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(70)
 def test_the_majority_serves_and_the_minority_says_why_not(cluster, link):
     cluster.create(THREE_SITES, DEFAULT_TIMERS, link=link, shards=ONE_SHARD)

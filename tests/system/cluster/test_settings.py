@@ -16,7 +16,7 @@ def edges(lab, end):
             if (key, value) != ("reserve_bytes", str(2**40))}
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(3)
 @pytest.mark.parametrize("end", ["smallest", "largest"])
 def test_a_node_takes_the_largest_command_at_the_edges_of_its_settings(cluster, lab, end):

@@ -18,7 +18,7 @@ def replay(node, to=0):
     return line
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(30)
 def test_an_operator_skips_an_entry_that_stops_a_shard(cluster, lab):
     # The nodes end before their first checkpoint, so mq-replay reads the whole log.
@@ -44,7 +44,7 @@ def test_an_operator_skips_an_entry_that_stops_a_shard(cluster, lab):
     assert cluster.ctl("dict get prefs after").stdout.strip() == "2"
     eventually(lambda: cluster.ctl("verify --deep"))
 
-    lab.burn(nodes)
+    lab.kill(nodes)
     lowest = min(int(re.search(r" index=(\d+) ", replay(node))[1]) for node in nodes)
     assert lowest > int(entry)
     same_line, = {replay(node, to=lowest) for node in nodes}

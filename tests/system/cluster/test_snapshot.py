@@ -22,7 +22,7 @@ def as_viewer(cluster, lab):
     return lab.build / "bin/clusterctl", "--config", lab.dir / "reader.conf"
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(25)
 def test_a_snapshot_is_saved_verified_and_restored(cluster, lab):
     def report(line):

@@ -65,7 +65,7 @@ class Operator:
         self.gets("status", is_calm)
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(90)
 def test_each_failure_has_its_name(cluster, lab, link):
     def at(names=""):

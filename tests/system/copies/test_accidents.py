@@ -142,7 +142,7 @@ def test_the_users_of_a_lost_site_get_another_home(sites, beijing, shanghai, clu
         (lab.dir / "file").touch()
         shanghai.dovecot.replace_home(user, lab.dir / "file")
 
-    lab.burn([beijing.feed, beijing.dovecot])
+    lab.kill([beijing.feed, beijing.dovecot])
     uidnext = shanghai.dovecot.number(ANNA, "uidnext")
     cluster.change("failover beijing --to shanghai --old-host-is-off killed --no-wait", "beijing")
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")

@@ -8,7 +8,7 @@ from datetime import datetime, timezone
 
 import pytest
 
-from lib import repairs
+from lib import builds, repairs
 from lib.cluster import THREE_NODES
 from lib.thief import sends_stream
 from lib.wait import eventually
@@ -68,6 +68,7 @@ ATTACKS = (encrypts, moves, deletes, moves_and_deletes, leaves_a_note, encrypts_
 
 @pytest.mark.root
 @pytest.mark.seconds(70, full=1800)
+@pytest.mark.sanitized(*builds.ALL)
 def test_one_undelete_brings_back_what_a_thief_has_taken(sites, beijing, shanghai, cluster, ledger,
                                                          full):
     def everywhere(site):

@@ -4,7 +4,7 @@ from datetime import datetime, timezone
 
 import pytest
 
-from lib import repairs
+from lib import builds, repairs
 from lib.cluster import THREE_NODES
 from lib.lab import run as run_program
 from lib.pager import Pager
@@ -36,6 +36,7 @@ def undelete(cluster, words):
 
 @pytest.mark.parametrize("run", repairs.RUNS)
 @pytest.mark.seconds(50)
+@pytest.mark.sanitized(*builds.ALL)
 def test_deleted_mail_comes_back_once_with_folder_flags_and_date(sites, beijing, shanghai, cluster,
                                                                  ledger, full, seed, run):
     anna, home = ledger.client(ANNA), beijing.dovecot

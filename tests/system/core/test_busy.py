@@ -103,7 +103,7 @@ snapshot save {snapshot}
 """.splitlines()
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(60, full=300)
 def test_a_busy_cluster_recovers_and_answers_every_command(members, cluster, lab, full):
     assert [words for words in known_commands(lab) if not re.fullmatch(NOT_TRIED, words)

@@ -27,7 +27,7 @@ def test_a_hanging_thread_stops_no_shard(sim, full):
     sim.many("--hang", "--seconds", 15, "--count", 72 if full else 12)
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(60, full=1200)
 def test_a_damaged_database_costs_at_most_one_restart(members, cluster, lab, full, seed):
     def is_repaired():
@@ -53,7 +53,7 @@ def test_a_damaged_database_costs_at_most_one_restart(members, cluster, lab, ful
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(40)
 def test_writes_are_refused_while_all_disks_are_full(members, cluster, lab):
     def refused_key():  # a write succeeds until the node has noticed, so each try has its own key
@@ -95,7 +95,7 @@ def test_writes_are_refused_while_all_disks_are_full(members, cluster, lab):
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(60, full=120)
 def test_a_leader_with_a_full_disk_hands_over(members, cluster, lab, full):
     members.create(THREE_SITES, SMALL_RESERVE)

@@ -20,7 +20,7 @@ NEW_LEVEL = ("applied", "refused NOT_FOUND: no such entry (test level)")
 RAISE = "config set cluster.feature_level 1000"
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(60)
 @pytest.mark.parametrize("draw", [0, pytest.param(1, marks=pytest.mark.full_only)])
 def test_a_cluster_is_upgraded_node_by_node(members, cluster, lab, seed, draw):

@@ -54,7 +54,7 @@ def test_no_session_ends_in_the_mode_auto(sites, beijing, shanghai, cluster, lin
         print("All nodes are dead, and a feed crashes.")
         eventually(lambda: not any(site.feed.events("lease.stage")[-1].count("arming")
                                    for site in sites))
-        cluster.lab.burn(cluster.nodes.values())
+        cluster.lab.kill(cluster.nodes.values())
         beijing.feed.crash()
         beijing.feed.start()
         write(LONGER_THAN_A_LEASE_S)
@@ -64,9 +64,9 @@ def test_no_session_ends_in_the_mode_auto(sites, beijing, shanghai, cluster, lin
         eventually(lambda: cluster.ctl("pause"))
         eventually(lambda: [site for site in sites if site.guard.is_armed()], equals=[])
         assert eventually(lambda: cluster.findings()["UNARMED"])["hint"] == "clusterctl resume"
-        cluster.lab.burn([*cluster.nodes.values(), *(site.feed for site in sites)])
+        cluster.lab.kill([*cluster.nodes.values(), *(site.feed for site in sites)])
         write(LONGER_THAN_A_LEASE_S)
-        cluster.lab.burn([site.guard for site in sites])
+        cluster.lab.kill([site.guard for site in sites])
         write()
     assert not beijing.guard.has_killed() and not shanghai.guard.has_killed()
     assert ledger.lost(beijing) == []

@@ -3,10 +3,10 @@ import re
 import threading
 import time
 from collections import Counter
-from datetime import datetime
 
 import pytest
 
+from lib import builds
 from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.front_end import FrontEnd
 from lib.mbsync import Mbsync
@@ -34,13 +34,6 @@ def seconds_to_login(clients, door, since):
     return sorted(waits)
 
 
-def reported_up_to(cluster):
-    """The loss report says that it knows nothing of Beijing's mail after this Unix time."""
-    windows = cluster.ask("report lost-site beijing")["windows"]
-    return min(datetime.fromisoformat(window["reported_up_to"]).timestamp()
-               for window in windows if window["at_lost_site"])
-
-
 def shows(cluster, lines_max, first, *others):
     """Checks the screen that the person on call reads."""
     screen = cluster.ctl("status", code=None).stdout
@@ -52,6 +45,7 @@ def shows(cluster, lines_max, first, *others):
 
 
 @pytest.mark.seconds(150, full=3000)
+@pytest.mark.sanitized(*builds.ALL)
 def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, full, monkeypatch):
     if full:  # after the takeover the feed needs minutes to report all users
         monkeypatch.setenv("MQ_PATIENCE", "10")
@@ -60,6 +54,7 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
     for user in users:
         for folder in ("", *FOLDERS[:4 if full else 1]):
             ledger.client(user).gets_files(at=beijing, directory=folder)
+    sites.retry_soon()  # a failover does not make Postfix try its deferred mail again
     sites.start(*users, BO, format="maildir", postfix=True, delay_ms=15, mode="auto",
                 dovecot=with_many_logins, nodes=FIVE_NODES if full else THREE_NODES)
     for site in sites:
@@ -97,7 +92,8 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
                              r"beijing \S+ \? 0 \? "))
     print(cluster.ctl("explain", code=None).stdout)
     eventually(lambda: ledger.lost(door), equals=[(anna.user, id) for id in sorted(stranded)])
-    assert eventually(lambda: reported_up_to(cluster)) <= frozen_at  # it admits the stranded mail
+    # The report admits the stranded mail.
+    assert eventually(lambda: cluster.reported_up_to("beijing")) <= frozen_at
     anna.appends(at=door)
     assert mbsync.pulls() == Counter(anna.accepted)
     advice = eventually(lambda: cluster.findings()["FAILED_OVER"])["hint"]

@@ -65,12 +65,12 @@ def test_clients_avoid_an_old_map_and_need_no_program_of_ours(sites, beijing, sh
     idlers[-1].sendall(b"x" * 10000)
     assert (serving(beijing)[0], serving(beijing, "/")[0]) == (200, 404)
 
-    cluster.lab.burn(cluster.nodes.values())
+    cluster.lab.kill(cluster.nodes.values())
     beijing.feed.crash()
     beijing.feed.start()
     eventually(lambda: serving(beijing), equals=(503, "The map of this host may be out of date."))
     assert serving(shanghai)[0] == 200
     door = FrontEnd(sites)
-    cluster.lab.burn([beijing.feed, shanghai.feed])
+    cluster.lab.kill([beijing.feed, shanghai.feed])
     eventually(lambda: "imap has no server available" in door.log().replace("'", ""))
     ledger.client(ANNA).appends(at=door)

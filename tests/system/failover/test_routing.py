@@ -88,7 +88,7 @@ submission_relay_port = {beijing.smtp_port}"""
         assert answer_of_lmtp(NOBODY, site) == 550
 
     # No mail server waits for a program of ours.
-    cluster.lab.burn([beijing.feed, shanghai.feed, *cluster.nodes.values()])
+    cluster.lab.kill([beijing.feed, shanghai.feed, *cluster.nodes.values()])
     ledger.client(ANNA).gets_mail_by_lmtp(at=shanghai)
     ledger.client(BO).appends(at=beijing)
     assert ledger.lost(beijing) == ledger.lost(shanghai) == []
@@ -126,7 +126,7 @@ def test_a_user_without_a_line_is_deferred_and_never_served_from_a_copy(sites, b
     assert is_deferred(BO, beijing) and is_deferred(ANNA, beijing)
 
     # The feed needs no node to write the map again.
-    cluster.lab.burn(cluster.nodes.values())
+    cluster.lab.kill(cluster.nodes.values())
     beijing.feed.start()
     eventually(lambda: ledger.client(BO).gets_mail_by_lmtp(at=beijing))
     assert shanghai.dovecot.number(BO, "messages") == 1

@@ -69,7 +69,7 @@ def test_users_leave_a_host_without_ldap_only_if_the_other_one_has_it(sites, bei
     anna.appends(at=beijing)
     sites.wait_until_read_back(ANNA)
 
-    cluster.lab.burn([of_beijing, of_shanghai])
+    cluster.lab.kill([of_beijing, of_shanghai])
     eventually(lambda: conditions(cluster)["loss"], seconds=120)
     assert not conditions(cluster)["survivor"] and sites.stage() == "armed"
     assert "logins fail there" in cluster.answer("status")["summary"]

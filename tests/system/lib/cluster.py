@@ -7,6 +7,7 @@ import json
 import re
 import shlex
 import shutil
+from datetime import datetime
 
 from lib.lab import Process, run
 from lib.wait import eventually
@@ -27,6 +28,7 @@ preference = beijing shanghai
 """
 # Tests share two busy processors. Fewer heartbeats cost less, and cause fewer elections.
 SETTINGS = {"raft.heartbeat": "150ms", "raft.election_timeout": "1s"}
+DEFAULT_TIMERS = {"raft.heartbeat": "50ms", "raft.election_timeout": "500ms"}
 ALL_MAIL_IS_TWICE = r"(\d+ users? (is|are) served, and )?all recorded mail exists at two sites"
 OF_A_STALL = {"NO_QUORUM", "QUORUM_LOST", "QUORUM_MARGIN", "NO_LEADER", "UNCONFIRMED", "SITE_DOWN"}
 EXIT_YELLOW, EXIT_RED, EXIT_NO_QUORUM = 10, 11, 12
@@ -49,7 +51,7 @@ class Node(Process):
         self.site, self.dir, self.port = site, cluster.dir / name, cluster.lab.port()
 
     def start(self):
-        self.spawn(self.lab.build / "bin/mailquorumd", "--config", self.dir / "mailquorumd.conf")
+        self.spawn(self.ours("mailquorumd"), "--config", self.dir / "mailquorumd.conf")
 
     def take_snapshot(self):
         self.freeze()
@@ -67,7 +69,7 @@ class Node(Process):
     def ctl(self, line, code=0):
         """clusterctl as root runs it on the machine of this node."""
         __tracebackhide__ = True
-        return run(self.lab.build / "bin/clusterctl", "--config", self.dir / "mailquorumd.conf",
+        return run(self.ours("clusterctl"), "--config", self.dir / "mailquorumd.conf",
                    *shlex.split(line), code=code)
 
     def ask(self, line):
@@ -97,7 +99,7 @@ class Cluster:
             f"[node {node.name}]\nsite = {node.site}\naddress = 127.0.0.1:{node.port}\n"
             f"role = {(roles or {}).get(node.name) or ROLES.get(node.site, 'data')}\n"
             f"socket = {node.dir}/sock\n" for node in self.nodes.values()) + shards + more)
-        run(self.lab.build / "bin/clusterctl", "init", "--from", topology, "--out", self.dir)
+        run(self.lab.program("clusterctl"), "init", "--from", topology, "--out", self.dir)
         self.tune_nodes(settings)
         for node in self.nodes.values():
             if link:
@@ -178,12 +180,12 @@ class Cluster:
     def ctl(self, line, code=0):
         """Returns the finished program. Its exit code must be `code`; None accepts each one."""
         __tracebackhide__ = True
-        return run(*self.wrapper, self.lab.build / "bin/clusterctl", "--config",
+        return run(*self.wrapper, self.lab.program("clusterctl"), "--config",
                    self.dir / "operator/clusterctl.conf", *shlex.split(line), code=code)
 
     def background(self, line):
         process = Process(self.lab, "clusterctl")
-        process.spawn(self.lab.build / "bin/clusterctl", "--config",
+        process.spawn(self.lab.program("clusterctl"), "--config",
                       self.dir / "operator/clusterctl.conf", *shlex.split(line))
         return process
 
@@ -227,6 +229,11 @@ class Cluster:
                 done = self.ctl(line, code=None)
                 print(f"---- clusterctl {line}\n{done.stdout}{done.stderr}")
 
+    def leader_of(self, shard):
+        return eventually(lambda: [self.nodes[each["leader"]]
+                                   for each in self.ask("shards")["shards"]
+                                   if each["name"] == shard and each["leader"]])[0]
+
     def severity(self):
         return self.answer("status")["severity"]
 
@@ -254,6 +261,12 @@ class Cluster:
         rows = [row for row in self.ask("copy status")["stores"] if row["store"] == store]
         assert rows, f"copy status has no row for {store}."
         return rows[0]
+
+    def reported_up_to(self, site):
+        """The loss report says that it knows nothing of this site's mail after this Unix time."""
+        return min(datetime.fromisoformat(window["reported_up_to"]).timestamp()
+                   for window in self.ask(f"report lost-site {site}")["windows"]
+                   if window["at_lost_site"])
 
     def home_of(self, user):
         """Returns the store that is the user's home, or None during a move."""

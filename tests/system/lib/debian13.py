@@ -4,14 +4,17 @@ The first use unpacks the packages from this machine's mirror into build/, which
 and needs root.
 """
 import fcntl
+import hashlib
 import shutil
 import subprocess
 from pathlib import Path
 
 DIR = Path(__file__).resolve().parents[3] / "build/debian13"
 PACKAGES = ("dovecot-imapd,dovecot-pop3d,dovecot-lmtpd,dovecot-sieve,dovecot-managesieved,"
-            "dovecot-submissiond,dovecot-sqlite,dovecot-ldap,postfix")
+            "dovecot-submissiond,dovecot-sqlite,dovecot-ldap,postfix,postfix-sqlite,"
+            "dash,coreutils")  # for the commands in /etc/aliases
 PROGRAMS = ("/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/lib/postfix/sbin/master")
+STAMP = hashlib.sha256(repr((PACKAGES, PROGRAMS)).encode()).hexdigest()
 WRAPPER = """#!/bin/sh
 exec unshare -m sh -c 'mount --bind {usr} /usr && exec {program} "$@"' - "$@"
 """
@@ -22,7 +25,7 @@ def programs():
     DIR.mkdir(parents=True, exist_ok=True)
     with (DIR / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # tests run side by side
-        if not all((DIR / "bin" / Path(program).name).exists() for program in PROGRAMS):
+        if not (DIR / "bin" / STAMP).exists():
             _unpack()
     return DIR / "bin"
 
@@ -55,4 +58,5 @@ def _unpack():
         wrapper = wrappers / Path(program).name
         wrapper.write_text(WRAPPER.format(usr=root / "usr", program=program))
         wrapper.chmod(0o755)
+    (wrappers / STAMP).touch()
     wrappers.rename(DIR / "bin")  # the last step, so that a half-done run starts again

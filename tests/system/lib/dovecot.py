@@ -40,6 +40,7 @@ class Dovecot(Process):
         self.address, self.passdb = "127.0.0.1", passwd_file  # the second is a part of the config
         self.dir = lab.dir / name
         self.config_file, self.users_file = self.dir / "dovecot.conf", self.dir / "users"
+        self.site_file = self.config_file  # it gets the settings; with stock files it is another
         self.homes, self.kept = self.dir / "home", self.dir / "kept"
         self.before_start = lambda: None  # a Feed runs `mailfeed configure` here
         self.init = None  # a Guard puts the words here that start Dovecot in its cgroup
@@ -63,7 +64,9 @@ class Dovecot(Process):
     def write_config(self):
         texts = [part(self) if callable(part) else part for part in
                  (_base, self.passdb, *self.config)]
-        self.config_file.write_text("\n".join(texts) + "\n!include_try conf.d/*.conf\n")
+        if self.site_file == self.config_file:
+            texts.append("!include_try conf.d/*.conf")
+        self.site_file.write_text("\n".join(texts) + "\n")
 
     def program(self, name):
         if self.version != versions()[0]:
@@ -118,16 +121,17 @@ class Dovecot(Process):
         # If a feed opens a Maildir while doveadm makes it, doveadm says that it has existed.
         assert not creates or done.returncode == 0 or re.fullmatch(
             r"(.*Mailbox already exists\n)+", done.stderr), f"{line}: {done.stderr}"
+        assert "User no longer exists" not in done.stderr, f"{line}: {done.stderr}"  # with -F
         return done.stdout
 
-    def table(self, line, code=0):
+    def table(self, line, code=0, input=""):
         """Returns the rows that a doveadm command prints, as tuples."""
         try:
-            output = self.adm(f"-f tab {line}", code=code)
+            output = self.adm(f"-f tab {line}", input, code)
         except AssertionError as error:  # a feed has made the user's first index at the same time
             if "Resource deadlock avoided" not in str(error):
                 raise
-            output = self.adm(f"-f tab {line}", code=code)
+            output = self.adm(f"-f tab {line}", input, code)
         rows = output.splitlines()[1:]
         return [tuple(row.split("\t")) for row in rows]
 
@@ -147,16 +151,18 @@ class Dovecot(Process):
                 body = "x" * self.lab.random.randrange(1, 2000)
                 lmtp.sendmail("li@example.org", user, f"Subject: message {n}\n\n{body}\n")
 
-    def contents(self, user):
-        """Returns all that a client can notice of the user's mail, as a sorted list."""
-        messages = [("message", *row[:-1], *sorted(set(row[-1].split()) - {r"\Recent"})) for row in
-                    self.fetch(user, "mailbox uid guid date.received size.physical flags")]
+    def contents(self, *users):
+        """Returns all that a client can notice of the mail, as sorted rows (user, kind, ...)."""
+        def rows(command, words="", code=0):
+            return self.table(f"{command} -F - {words}", code, "".join(f"{u}\n" for u in users))
+
+        messages = [(user, "message", *row, *sorted(set(flags.split()) - {r"\Recent"}))
+                    for user, *row, flags in
+                    rows("fetch", "'mailbox uid guid date.received size.physical flags' all")]
         # After a kill, Dovecot may say that a folder without mail of its own does not exist.
-        folders = self.table(f"mailbox status -u {user} 'guid uidvalidity uidnext messages' *",
-                             code=None)
-        subscribed = self.adm(f"mailbox list -s -u {user}").splitlines()
-        return sorted(messages + [("folder", *row) for row in folders]
-                      + [("subscribed", name) for name in subscribed])
+        folders = rows("mailbox status", "'guid uidvalidity uidnext messages' *", code=None)
+        return sorted(messages + [(user, "folder", *row) for user, *row in folders]
+                      + [(user, "subscribed", name) for user, name in rows("mailbox list -s")])
 
     def set_attributes(self, user):
         """Gives the user a new Sieve script, METADATA and an ACL. It needs with_attributes."""

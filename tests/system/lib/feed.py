@@ -3,7 +3,6 @@
 Each start of the Dovecot runs `mailfeed configure` first.
 """
 import re
-import shutil
 
 from lib.cluster import ini
 from lib.lab import Process, run
@@ -38,26 +37,26 @@ class Feed(Process):
 
     def issue_certificate(self):
         if not self._certificate.exists():
-            run(self.lab.build / "bin/clusterctl", "cert", "issue", "host", self.name,
+            run(self.lab.program("clusterctl"), "cert", "issue", "host", self.name,
                 "--site", self.site_in_certificate, "--store", self.site,
                 "--ca", self.cluster.dir / "ca", "--out", self._certificate.parent)
 
     def start(self):
         self.issue_certificate()
         self._write_config()
-        self.spawn(self.lab.build / "bin/mailfeed", self.config_file)
+        self.spawn(self.ours("mailfeed"), self.config_file)
 
     def configure(self, *options, code=0):
         """Runs `mailfeed configure`, and returns what it prints."""
         __tracebackhide__ = True
         self._write_config()
-        done = run(self.lab.build / "bin/mailfeed", "configure", *options, self.config_file,
-                   code=code)
+        done = run(self.ours("mailfeed"), "configure", *options, self.config_file, code=code)
         return done.stdout + done.stderr
 
     def _configure_anew(self):
         # A test may go back from 2.4 to 2.3, which cannot read the file of 2.4.
-        shutil.rmtree(self.dovecot.dir / "conf.d", ignore_errors=True)
+        for file in self.dovecot.dir.glob("conf.d/*mailquorum*"):
+            file.unlink()
         self.configure("--yes")
 
     def _write_config(self):

@@ -9,6 +9,7 @@ A test that needs other parts makes them in its lab: Dovecot(lab, "third"), Proc
 """
 import pytest
 
+from lib import builds
 from lib.cluster import Cluster
 from lib.lab import Lab
 from lib.ledger import Ledger
@@ -19,13 +20,17 @@ from lib.sites import Sites
 
 
 @pytest.fixture
-def lab(request, build, full, seed, machine_network):
-    """The small size runs with sanitizers. Each test draws its own choices from the seed."""
-    plain = full or request.node.get_closest_marker("unsanitized")
-    lab = Lab(build.release if plain else build.asan, f"{seed} {request.node.name}",
-              machine_network)
-    if not full:  # else the idle sweeps of four labs take half of the machine
-        lab.sweep_interval = "4s"
+def lab(request, build, full, seed, network):
+    """Each test draws its own choices from the seed."""
+    lab = Lab(build.release, f"{seed} {request.node.name}", network.of_machine,
+              has_own_network=network.is_own())
+    if not full:
+        mark = request.node.get_closest_marker("sanitized")
+        programs = mark.args if mark else builds.OF_AREA.get(request.path.parent.name, builds.ALL)
+        lab.build = builds.mix(lab.dir / "build", build.release, build.asan, programs)
+        # Idle sweeps are the largest cost of a lab. Tests with routing change mail through
+        # clients, which cause hints. So they keep the product's default.
+        lab.sweep_interval, lab.routed_sweep_interval = "4s", "10s"
     failed_before = request.session.testsfailed
     yield lab
     lab.close(failed=request.session.testsfailed > failed_before)

@@ -22,9 +22,12 @@ done"""
 
 
 def hierarchies():
-    """Returns one directory for each version of cgroups that this machine has."""
-    top = Path("/sys/fs/cgroup")
-    return [path for path in (top, top / "unified", top / "pids")
+    """Returns one directory for each version of cgroups that this machine has.
+
+    In version 2 it is the caller's own cgroup, which counts the processor time of the test.
+    """
+    top, own = Path("/sys/fs/cgroup"), Path("/proc/self/cgroup").read_text().partition("0::/")[2]
+    return [path for path in (top / own.strip(), top / "unified" / own.strip(), top / "pids")
             if (path / "cgroup.procs").exists()]
 
 
@@ -48,19 +51,22 @@ class Guard(Process):
     def __init__(self, site):
         super().__init__(site.cluster.lab, f"guard-{site.name}")
         self.site, self.cgroup = site, None
-        self._command = [self.lab.build / "bin/mailguard", "--state", site.dovecot.dir / "guard",
-                         "--run", site.dovecot.dir / "guard.run"]
         self._of_postfix = ()
         self._starts = f"echo >{site.dovecot.dir}/start"
+
+    @property
+    def _command(self):
+        return [self.ours("mailguard"), "--state", self.site.dovecot.dir / "guard",
+                "--run", self.site.dovecot.dir / "guard.run"]
 
     def fence_postfix(self):
         """Before the start. As in `postfix start`, postsuper repairs the queue first."""
         postfix, feed = self.site.postfix, self.site.feed
         cgroup = Cgroup(self.lab, hierarchies()[0])
-        postfix.dir.mkdir()
+        postfix.dir.mkdir(exist_ok=True)
         os.mkfifo(postfix.dir / "start")
         check = (f"{' '.join(map(str, self._command))} check postfix && "
-                 f"{self.lab.build}/bin/mailfeed wait {feed.config_file} && "
+                 f"{self.ours('mailfeed')} wait {feed.config_file} && "
                  f"{{ postsuper -c {postfix.config_dir} || true; }}")
         postfix.init = ("sh", "-c", INIT, "init", cgroup.path, postfix.dir, check)
         self._of_postfix = ("--postfix", cgroup.path,

@@ -13,14 +13,17 @@ import signal
 import socket
 import subprocess
 import tempfile
+from collections import defaultdict
 from pathlib import Path
 
+from lib import fire
 from lib.wait import DEADLINE_SECONDS, TIMEOUT_SECONDS, eventually
 
 PORTS = range(10000, 20000)  # below those of the benchmarks and of outgoing connections
 LOG_LINES_SHOWN = 20
 LOG_NOISE = re.compile(r"event=(feed\.status|shard\.(changed|added|founded|state)|peer\.connected)"
-                       r"|full_compare|(imap|pop3|lmtp)[-(].*: Info: ")
+                       r"|no-home\.invalid|trial-is-no-fault|full_compare"
+                       r"|(imap|pop3|lmtp)[-(].*: Info: ")
 SANITIZER = re.compile(r"ERROR: \w+Sanitizer|runtime error:")
 
 
@@ -38,18 +41,33 @@ def run(*command, code=0, input=""):
     return done
 
 
+def with_clock(offset):
+    """Returns the words that give a program another clock, such as "+2d" or "+0 x20".
+
+    The program `faketime` fails if a killed one with the same pid has left its semaphore.
+    """
+    return "env", "LD_PRELOAD=/usr/$LIB/faketime/libfaketime.so.1", f"FAKETIME={offset}"
+
+
 class Lab:
-    def __init__(self, build, seed, machine_network):
+    def __init__(self, build, seed, machine_network, has_own_network=False):
         self.build = build  # it has bin/ and the tools of the tests
+        self.installed = {}  # for a machine: the build that it has instead
         self.random = random.Random(seed)
         self.machine_network = machine_network  # conftest.py
         # The path is short, because the name of a unix socket has at most 107 bytes.
         self.dir = Path(tempfile.mkdtemp(prefix="mq.", dir="/tmp"))
         self.dir.chmod(0o711)  # Dovecot and Postfix have users of their own
         self.sweep_interval = "2s"  # of each feed
+        self.routed_sweep_interval = "2s"  # instead, with routing
         self.processes = []
         self.cleanups = []  # functions that run when all processes have ended
+        self.doors = defaultdict(set)  # for a machine: more ends at which others dial it
+        self.fire = fire.Fire() if has_own_network else None
         self._ports = random.SystemRandom().sample(PORTS, len(PORTS))
+
+    def program(self, name, machine="admin"):
+        return self.installed.get(machine, self.build) / "bin" / name
 
     def port(self):
         """Returns a free loopback port, and never the same one twice."""
@@ -67,17 +85,33 @@ class Lab:
         self.cleanups.append(lambda: run("umount", "-l", path))
 
     @staticmethod
-    def burn(processes):
-        """Kills the processes at one moment: none of them sees the end of another one."""
-        for process in processes:
-            if process.is_running():
-                process.freeze()
+    def kill(processes):
+        """Kills the processes at one moment. Their machines live on, and reset each connection."""
+        _freeze(processes)
         for process in processes:
             process.kill()
 
+    def burn(self, processes):
+        """As kill(), but the network drops all packets of their machines.
+
+        That ends for a machine when one of its processes starts. Without root, this is kill().
+        """
+        if not self.fire:
+            return self.kill(processes)
+        _freeze(processes)
+        sockets, dead = fire.ends_by_process_group(), set()
+        for process in processes:
+            own = sockets[process.pid] if process.is_running() else set()
+            self.fire.cut_off(process.machine, own | self.doors[process.machine])
+            dead |= own
+        self.kill(processes)
+        fire.forget(dead)
+
     def end(self):
         """Ends all processes, and leaves the files."""
-        self.burn(self.processes)
+        self.kill(self.processes)
+        if self.fire:
+            self.fire.connect_all()
         for cleanup in self.cleanups:
             cleanup()
 
@@ -93,21 +127,34 @@ class Lab:
         assert not crashes
 
 
+def _freeze(processes):
+    for process in processes:
+        if process.is_running():
+            process.freeze()
+
+
 class Process:
     """A program in a process group of its own. It can be started again, with the same log."""
 
     def __init__(self, lab, name):
         self.lab, self.name = lab, name
+        self.machine = name  # the processes of a mail host have one machine
         self.log_file = lab.dir / f"{name}.log"
         self._child = None
         lab.processes.append(self)
 
     def spawn(self, *command):
         assert self._child is None, f"{self.name} runs already."
+        if self.lab.fire:
+            self.lab.fire.connect(self.machine)
         with self.log_file.open("a") as log:
             self._child = subprocess.Popen(
                 [str(word) for word in command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 start_new_session=True, env={**os.environ, "MQ_LOG_TIME": "1"})
+
+    def ours(self, program):
+        """Returns the path of one of our programs, as this machine has it."""
+        return self.lab.program(program, self.machine)
 
     @property
     def pid(self):

@@ -8,6 +8,12 @@
 `at` is a Site. The ledger knows a message by its Message-ID, and ignores mail that it has not sent.
 A refusal or a broken connection raises OSError.
 The message of such an attempt may exist or not, but never twice. Threads may share a ledger.
+
+Mail for an alias ends in several places: mailboxes, foreign hosts and pipes.
+
+    with ledger.sending("info@beijing.test", [Mailbox(anna), Pipe(tickets)]) as text:
+        smtp.sendmail(sender, "info@beijing.test", text)
+    assert ledger.missing(shanghai) == ledger.surplus(shanghai) == []
 """
 import contextlib
 import hashlib
@@ -16,18 +22,20 @@ import itertools
 import poplib
 import random
 import re
-import smtplib
 import time
 from collections import Counter
 from email.utils import formatdate
 
+from lib.clients import Imap, Lmtp, Pop3, Smtp
 from lib.dovecot import PASSWORD
-from lib.wait import DEADLINE_SECONDS, PAUSE_SECONDS_MAX, TIMEOUT_SECONDS
+from lib.places import Mailbox
+from lib.wait import DEADLINE_SECONDS, PAUSE_SECONDS_MAX
 
 MESSAGE_ID = re.compile(rb"Message-ID: <(\d+@ledger\.test)>")
 FOLDER_IS_GONE = re.compile(r"\[NONEXISTENT]|Mailbox (doesn't exist|was deleted)|is inconsistent")
 LIST_REPLY = re.compile(r'\(.*?\) "." "?(.*?)"?')
 REJOIN = "mailquorum-work-rejoin"  # stranded mail passes through this folder on its way home
+OF_OTHERS = ("Shared/", "Public/")  # folders that the user sees, and does not own
 
 
 class Ledger:
@@ -35,9 +43,15 @@ class Ledger:
         self._clients = {}
         self._serials = itertools.count(1)
         self._digests = {}
+        self._owed = set()  # (place, id) after a 250
+        self._allowed = {}  # for each attempt: how often (place, id) may exist
 
     def client(self, user):
         return self._clients.setdefault(user, Client(self, user))
+
+    def forget(self, user):
+        """For an account that can no longer log in."""
+        del self._clients[user]
 
     def lost(self, at):
         """Returns (user, id) of accepted mail that no folder has unchanged, and no user deleted."""
@@ -89,6 +103,39 @@ class Ledger:
             return [key for key, n in counts.items() if n > 1]
         return self._judge(find)
 
+    @contextlib.contextmanager
+    def sending(self, address, places, size=1000, times_max=1):
+        """Gives a new text. If the block ends without an error, each place must get it."""
+        id, text = self.compose(address, size)
+        self._allowed |= {(place, id): times_max for place in places}
+        yield text
+        self._owed |= {(place, id) for place in places}
+        for place in places:
+            if isinstance(place, Mailbox):
+                place.client.accepted.add(id)
+
+    def missing(self, at):
+        """Returns (place, id) of each accepted recipient of sending() that has not arrived."""
+        assert self._owed, "The ledger has no mail to judge by."
+        return _named(set(self._owed) - set(self._arrivals(at)))
+
+    def surplus(self, at):
+        """Returns (place, id) of mail of sending() that a place has too often, or must not have."""
+        ours = {id for _, id in set(self._allowed)}
+        return _named(key for key, n in self._arrivals(at).items()
+                      if key[1] in ours and n > self._allowed.get(key, 0))
+
+    def _arrivals(self, at):
+        places = {place for place, _ in set(self._allowed)}
+        found = Counter((place, self.identify(text)) for place in places
+                        if not isinstance(place, Mailbox) for text in place.texts())
+        for client in list(self._clients.values()):
+            for folder, ids in client.reads_by_folder(at).items():
+                place = Mailbox(client, folder)
+                if place in places or not (REJOIN in folder or folder.startswith(OF_OTHERS)):
+                    found.update((place, id) for id in ids)
+        return found
+
     def _judge(self, find):
         clients = list(self._clients.values())
         assert any(client.accepted for client in clients), "The ledger has no mail to judge by."
@@ -127,13 +174,12 @@ class Client:
 
         Dovecot may double a message if two of its processes make the same mdbox INBOX at once.
         """
-        with smtplib.SMTP("127.0.0.1", at.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:
+        with Smtp("127.0.0.1", at.smtp_port) as smtp:
             return self._submit(count, size,
                                 lambda text: smtp.sendmail("sender@ledger.test", self.user, text))
 
     def gets_mail_by_lmtp(self, at, count=1, size=1000):
-        with smtplib.LMTP(at.dovecot.address, at.dovecot.lmtp_port, "client.test",
-                          timeout=TIMEOUT_SECONDS) as lmtp:
+        with Lmtp(at.dovecot.address, at.dovecot.lmtp_port) as lmtp:
             return self._submit(count, size,
                                 lambda text: lmtp.sendmail("sender@ledger.test", self.user, text))
 
@@ -237,7 +283,7 @@ class Client:
     def imap(self, at):
         """Gives an imaplib session that is logged in."""
         try:
-            with imaplib.IMAP4(at.dovecot.address, at.imap_port, TIMEOUT_SECONDS) as imap:
+            with Imap(at.dovecot.address, at.imap_port) as imap:
                 imap.login(self.user, PASSWORD)
                 yield imap
         except imaplib.IMAP4.error as error:
@@ -247,13 +293,16 @@ class Client:
     def pop3(self, at):
         """Gives a poplib session that is logged in."""
         try:
-            with contextlib.closing(poplib.POP3(at.dovecot.address, at.pop3_port,
-                                                TIMEOUT_SECONDS)) as pop3:
+            with contextlib.closing(Pop3(at.dovecot.address, at.pop3_port)) as pop3:
                 pop3.user(self.user)
                 pop3.pass_(PASSWORD)
                 yield pop3
         except poplib.error_proto as error:
             raise OSError(f"POP3 of {self.user}: {error}") from error
+
+
+def _named(arrivals):
+    return sorted((str(place), id) for place, id in arrivals)
 
 
 def _ok(reply):

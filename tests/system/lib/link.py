@@ -20,6 +20,7 @@ class Link(Process):
     def route(self, source, target, target_port):
         """Before the start: returns the port that `source` dials instead of `target_port`."""
         port = self.lab.port()
+        self.lab.doors[target].add(("127.0.0.1", port))
         self._routes[f"{source}>{target}"] = f"{port}:127.0.0.1:{target_port}"
         return port
 

@@ -5,13 +5,12 @@ step here tries again.
 """
 import shutil
 
-from lib.cluster import FIVE_NODES, SETTINGS, SHARDS, Node, ini
+from lib.cluster import DEFAULT_TIMERS, FIVE_NODES, SETTINGS, SHARDS, Node, ini
 from lib.load import Load
 from lib.wait import TIMEOUT_SECONDS, eventually
 
 THREE_SITES = {"bj1": "beijing", "sh1": "shanghai", "sz1": "shenzhen"}
 ONE_SHARD = "[shard mail]\npreference = beijing shanghai\nshared_dict = yes\n"
-DEFAULT_TIMERS = {"raft.heartbeat": "50ms", "raft.election_timeout": "500ms"}
 # With these, a new node needs a snapshot.
 SMALL_LOGS = {"raft.segment_bytes": "4MB", "raft.log_retain": "16MB",
               "raft.checkpoint_interval": "1s"}

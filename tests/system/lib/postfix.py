@@ -15,6 +15,7 @@ SERVICES = """
 pickup     unix       n - n 2     1 pickup
 cleanup    unix       n - n -     0 cleanup
 qmgr       unix       n - n 5     1 qmgr
+tlsmgr     unix       - - n 1000? 1 tlsmgr
 rewrite    unix       - - n -     - trivial-rewrite
 bounce     unix       - - n -     0 bounce
 defer      unix       - - n -     0 bounce
@@ -65,23 +66,31 @@ class Postfix(Process):
             "smtpd_relay_restrictions": "permit_mynetworks, reject",
             "enable_long_queue_ids": "yes",
             "in_flow_delay": "0s",
-            "queue_run_delay": "1s",
-            "minimal_backoff_time": "1s",
-            "maximal_backoff_time": "2s",
         }
+
+    def retry_soon(self):
+        """Before the start, for a test that judges whether deferred mail arrives, and not when.
+
+        Postfix's default back-off is 5 to 10 minutes.
+        """
+        self.settings |= {"queue_run_delay": "1s", "minimal_backoff_time": "1s",
+                          "maximal_backoff_time": "2s"}
 
     def choose_version(self):
         """The seed draws 3.7 or 3.10, where both can run."""
         if run("/usr/sbin/postconf", "-dh", "mail_version").stdout.startswith("3.7."):
             self.version = self.lab.random.choice((None, "3.10"))
 
-    def start(self):
-        self.config_dir.mkdir(parents=True, exist_ok=True)
-        self.log_file.touch()  # Postfix 3.9 and later would make it unreadable for the feed
-        # `postfix check` would make these directories, but it takes seconds.
+    def make_directories(self):
+        """`postfix check` would do that, but it takes seconds."""
         for path in (self.dir / "data", *(self.dir / "queue" / name for name in QUEUE_DIRECTORIES)):
             path.mkdir(parents=True, exist_ok=True)
             shutil.chown(path, "postfix", "postdrop")
+
+    def start(self):
+        self.config_dir.mkdir(parents=True, exist_ok=True)
+        self.log_file.touch()  # Postfix 3.9 and later would make it unreadable for the feed
+        self.make_directories()
         smtpds = [f"{each} inet n - n - 100 smtpd" for each in self.listeners]
         files = {"main.cf": "".join(f"{key} = {value}\n" for key, value in self.settings.items()),
                  "master.cf": "\n".join(smtpds + self.services) + SERVICES}

@@ -235,9 +235,7 @@ class RealSite:
         postfix.services += services
         pairs = ", ".join(f"{domain}={route}" for domain, route in routes.items())
         postfix.settings |= {"transport_maps": f"inline:{{{pairs}}}" if routes else "",
-                             "default_transport": f"smtp:[127.0.0.1]:{self.lab.port()}",
-                             "queue_run_delay": "300s", "minimal_backoff_time": "300s",
-                             "maximal_backoff_time": "4000s", **settings}
+                             "default_transport": f"smtp:[127.0.0.1]:{self.lab.port()}", **settings}
         postfix.start()
         self._postfixes.append(postfix)
         return postfix

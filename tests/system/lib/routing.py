@@ -8,6 +8,7 @@ import smtplib
 import time
 
 from lib.dovecot import PASSWORD
+from lib.fire import ALL_PORTS
 from lib.lab import run
 from lib.wait import TIMEOUT_SECONDS
 
@@ -19,18 +20,20 @@ def prepare(sites, feed_settings):
     """Before the start of the Dovecots."""
     directory = sites.cluster.lab.dir
     issue(directory / "mail-ca")
-    hosts = {site: f"127.0.0.{n}" for n, site in enumerate(sites, start=2)}
-    for site, address in hosts.items():
-        dovecot = site.dovecot
+    for site in sites:
+        dovecot, address = site.dovecot, site.address
         dovecot.address, dovecot.lmtp_port = address, 24
+        dovecot.lab.doors[dovecot.machine].add((address, ALL_PORTS))
         site.imap_port, site.pop3_port = dovecot.imap_port, dovecot.pop3_port = 143, 110
         issue(dovecot.dir / "tls", f"mx.{site.name}.test", by=directory / "mail-ca")
         dovecot.config.insert(0, _with_tls)
-        site.postfix.settings["default_transport"] = f"lmtp:inet:{address}:24"
+        if site.postfix.settings["default_transport"].startswith("lmtp:"):
+            site.postfix.settings["default_transport"] = f"lmtp:inet:{address}:24"
         site.postfix.listeners.append(f"{address}:25")
         site.feed.issue_certificate()
+        site.feed.settings["dovecot.sweep_interval"] = dovecot.lab.routed_sweep_interval
         site.feed.settings |= feed_settings | {
-            "routing.hosts": " ".join(f"{each.name}=mx.{each.name}.test@{hosts[each]}"
+            "routing.hosts": " ".join(f"{each.name}=mx.{each.name}.test@{each.address}"
                                       for each in sites),
             "routing.ca": directory / "mail-ca.crt",
             "routing.directory": dovecot.dir / "map"}

@@ -10,9 +10,10 @@ import threading
 import time
 from collections import Counter, namedtuple
 
+from lib.clients import Smtp
 from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.routing import with_many_logins
-from lib.wait import TIMEOUT_SECONDS, eventually
+from lib.wait import eventually
 
 ANNA, BORIS, CHEN = "anna@beijing.test", "boris@beijing.test", "chen@shanghai.test"
 REMOTE, LATER = "far@remote.test", "slow@later.test"
@@ -34,7 +35,7 @@ class Outside(socketserver.ThreadingTCPServer):
 
     def gets_mail(self, address, at, count=1, size=1000):
         ids = []
-        with smtplib.SMTP("127.0.0.1", at.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:
+        with Smtp("127.0.0.1", at.smtp_port) as smtp:
             for _ in range(count):
                 id, text = self.ledger.compose(address, size)
                 smtp.sendmail("sender@ledger.test", address, text)

@@ -16,24 +16,36 @@ from lib.guard import Guard
 from lib.postfix import Postfix
 from lib.wait import eventually
 
+ADDRESSES = {"beijing": "127.0.0.2", "shanghai": "127.0.0.3", "singapore": "127.0.0.4"}
+
 
 class Site:
     def __init__(self, cluster, name):
         self.cluster, self.name = cluster, name
+        self.address = ADDRESSES[name]  # of the mail host, if it has routing
         self.dovecot = Dovecot(cluster.lab, name)
         self.postfix = Postfix(cluster.lab, name, self.dovecot)
         self.feed = Feed(cluster, name, self.dovecot)
         self.guard = Guard(self)
+        self.programs = [self.feed, self.dovecot, self.guard, self.postfix]  # of the mail host
+        for program in self.programs:
+            program.machine = self.feed.name
         # Clients and the other site dial these ports.
         self.imap_port, self.pop3_port = self.dovecot.imap_port, self.dovecot.pop3_port
         self.smtp_port, self.copy_port = self.postfix.smtp_port, self.feed.copy_port
 
     def burn(self):
-        """Kills the mail host and the nodes of this site at one moment. The disks stay."""
-        everything = [self.feed, self.dovecot, self.guard, self.postfix,
-                      *self.cluster.nodes_at(self.name)]
+        """The mail host and the nodes of this site fall silent at one moment. The disks stay."""
+        self._end(self.cluster.lab.burn)
+
+    def kill(self):
+        """As burn(), but the machines reset each connection. No real fire does that."""
+        self._end(self.cluster.lab.kill)
+
+    def _end(self, how):
+        everything = self.programs + self.cluster.nodes_at(self.name)
         self._burnt = [process for process in everything if process.is_running()]
-        self.cluster.lab.burn(self._burnt)
+        how(everything)
 
     def loses_message_files(self, *users):
         """Removes all messages of these Maildirs between two looks of the feed. Indexes stay."""
@@ -145,6 +157,11 @@ class Sites:
         if mode == "auto":
             eventually(self.stage, equals="armed")
 
+    def retry_soon(self):
+        """Before the start: Postfix.retry_soon() at each site."""
+        for site in self:
+            site.postfix.retry_soon()
+
     def stage(self):
         return self.cluster.ask("explain")["pairs"][0]["stage"]
 
@@ -159,11 +176,10 @@ class Sites:
     def differences(self, *users):
         """Returns what only one of the two stores has. It reads the stores, not the record."""
         found = []
-        for user in users:
-            beijing, *others = (Counter(site.dovecot.contents(user)) for site in self)
-            for site, other in zip(self._all[1:], others):
-                found += [("only beijing", user, *item) for item in beijing - other]
-                found += [(f"only {site.name}", user, *item) for item in other - beijing]
+        beijing, *others = (Counter(site.dovecot.contents(*users)) for site in self)
+        for site, other in zip(self._all[1:], others):
+            found += [("only beijing", *item) for item in beijing - other]
+            found += [(f"only {site.name}", *item) for item in other - beijing]
         return found
 
     def wait_until_equal(self, *users):

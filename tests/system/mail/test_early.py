@@ -10,9 +10,8 @@ from statistics import median
 
 import pytest
 
-from lib.cluster import ini
+from lib.cluster import DEFAULT_TIMERS, ini
 from lib.lab import Process
-from lib.old_commit import DEFAULT_TIMERS, leader_of
 from lib.reporting import assign
 from lib.wait import eventually
 
@@ -26,10 +25,10 @@ def longest_gap_ms(cluster, frozen=False):
                  "--cert", keys / "operator.crt", "--key", keys / "operator.key",
                  "--user", "anna", "--rate", 1000)
     time.sleep(1.5)  # the writer measures only between two answers
-    old = leader_of(cluster)
+    old = cluster.leader_of("mail-beijing")
     lose, bring_back = (old.freeze, old.thaw) if frozen else (old.kill, old.start)
     lose()
-    eventually(lambda: leader_of(cluster) is not old)
+    eventually(lambda: cluster.leader_of("mail-beijing") is not old)
     time.sleep(1)
     bring_back()
     assert writer.stop() == 0
@@ -37,7 +36,7 @@ def longest_gap_ms(cluster, frozen=False):
     return float(re.findall(r"gap_ms=(\S+)", writer.log())[-1])
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(30, full=200)
 def test_a_killed_leader_is_replaced_at_once(cluster, full):
     cluster.start(settings=DEFAULT_TIMERS if full else None)

@@ -11,6 +11,7 @@ from datetime import datetime
 
 import pytest
 
+from lib import builds
 from lib.lab import Process
 from lib.wait import eventually
 
@@ -52,6 +53,7 @@ def reported_up_to(report, at_lost_site):
 @pytest.mark.seconds(50)
 @pytest.mark.parametrize("fire", [0, *(pytest.param(n, marks=pytest.mark.full_only)
                                        for n in range(1, 5))])
+@pytest.mark.sanitized(*builds.ALL)
 def test_a_burnt_site_costs_less_than_a_second(sites, beijing, shanghai, cluster, ledger, full,
                                                fire):
     def report():

@@ -67,6 +67,7 @@ class Host:
         self.config_file = cluster.dir / f"mail-{name}/mailfeed.conf"
         self.answers, self._mail = True, None
         self.store.start(*USERS)
+        self.postfix.retry_soon()
         self.postfix.start()
 
     def attach(self):
@@ -176,7 +177,7 @@ def replace_as_each_step_says(cluster, sh1):
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(200)
 @pytest.mark.parametrize("debian13", [False, pytest.param(True, marks=pytest.mark.full_only)])
 def test_the_screens_are_true_after_each_event(cluster, lab, full, debian13):

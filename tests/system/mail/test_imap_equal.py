@@ -31,7 +31,7 @@ def kill_at_random(cluster, feed):
     if feed in victims:
         feed.crash()
     else:
-        cluster.lab.burn(victims)
+        cluster.lab.kill(victims)
     time.sleep(random.uniform(*pause_seconds))
     for victim in victims:
         victim.start()

@@ -179,7 +179,7 @@ def a_node_that_starts_later_learns_of_the_silent_feed(cluster):
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(50)
 def test_each_site_knows_what_the_other_one_holds(cluster):
     stores = TwoStores(cluster)

@@ -15,7 +15,7 @@ CONFIRMED = "--confirm users.shard --reason test"
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(40)
 def test_new_users_get_a_shard_by_themselves(cluster, lab):
     def shards(user=""):

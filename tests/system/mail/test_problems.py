@@ -12,7 +12,7 @@ from lib.wait import eventually
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(60)
 def test_status_names_each_problem_and_the_next_step(cluster, lab):
     def status(code=None):

@@ -57,8 +57,7 @@ class Relay(Postfix):
         routes = " ".join(f"{domain}=smtp:[127.0.0.1]:{port}" for domain, port in ports.items())
         self.settings |= {"transport_maps": f"inline:{{ {routes} }}",
                           "default_transport": "retry:4.4.1 this route is not given",
-                          "smtpd_client_connection_count_limit": 0, "queue_run_delay": "300s",
-                          "minimal_backoff_time": "300s", "maximal_backoff_time": "4000s"}
+                          "smtpd_client_connection_count_limit": 0}
 
     def send(self, sender, *recipients):
         with smtplib.SMTP("127.0.0.1", self.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:

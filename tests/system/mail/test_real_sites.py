@@ -2,7 +2,8 @@
 
 Each test starts a Dovecot as a real site has it, fills it, starts a feed, and says what the node
 must hold. At its end the store must be as it was when the feed came. The small size has four of
-the tests. The full size runs all of them, also with the Dovecot and the Postfix of Debian 13.
+the tests. The full size runs all of them, also with the Dovecot and the Postfix of Debian 13. In
+.ci/run those take turns.
 """
 import os
 import re
@@ -19,13 +20,13 @@ from lib.real_site import ANNA, RealSite, with_own_files
 from lib.wait import eventually
 
 pytestmark = [pytest.mark.root, pytest.mark.seconds(12, full=8)]
-full_only = pytest.mark.full_only
+in_turn = pytest.mark.in_turn
 only_own = pytest.mark.parametrize("site", ["own"], indirect=True)
 BO = "bo"
 MESSAGE = "Subject: x\r\n\r\nx\r\n"
 
 
-@pytest.fixture(params=["own", pytest.param("debian13", marks=full_only)])
+@pytest.fixture(params=["own", pytest.param("debian13", marks=in_turn)])
 def site(request, cluster):
     site = RealSite(cluster, newest=request.param == "debian13")
     failed_before = request.session.testsfailed
@@ -76,7 +77,7 @@ def deletion_is_recorded(site, mail, folder):
 
 # ---- where and how the mail is stored
 
-@full_only
+@in_turn
 def test_a_plain_maildir_is_recorded(site):
     site.start()
     site.save({"INBOX": 3}, flags=r"\Seen")
@@ -85,14 +86,14 @@ def test_a_plain_maildir_is_recorded(site):
     is_recorded(site, {"INBOX": 3, "Sent": 2, "Work/2026 & later": 1})
 
 
-@full_only
+@in_turn
 def test_maildirs_may_lie_inside_one_another(site):
     site.start(layout_fs(site))
     site.save(mail := {"INBOX": 1, "Work/v1.2": 2})
     is_recorded(site, mail)
 
 
-@full_only
+@in_turn
 def test_names_that_are_only_in_an_index_may_have_any_character(site):
     odd = 'Work/v1.2 ~ 50% "new"'
     site.start(site.either("mail_location = sdbox:~/sdbox:LAYOUT=index",
@@ -107,7 +108,7 @@ def test_names_that_are_only_in_an_index_may_have_any_character(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_folders_that_a_lost_layout_hides_are_held(site):
     """An upgrade drops :LAYOUT=fs from the configuration."""
     def configure(old, new):
@@ -140,7 +141,7 @@ def test_folders_that_a_lost_layout_hides_are_held(site):
     site.says_not("HELD")
 
 
-@full_only
+@in_turn
 def test_other_files_may_lie_beside_mbox_files(site):
     site.start(site.either("mail_location = mbox:~/mail:INBOX=~/inbox",
                            "mail_driver = mbox\nmail_path = ~/mail\nmail_inbox_path = ~/inbox"))
@@ -151,7 +152,7 @@ def test_other_files_may_lie_beside_mbox_files(site):
     deletion_is_recorded(site, mail, "Old")
 
 
-@full_only
+@in_turn
 def test_an_mdbox_may_be_compressed_on_two_volumes_and_not_purged(site):
     site.start(plugins(site, site.either("zlib", "mail_compress")), site.either(
         "mail_location = mdbox:~/mdbox:ALT=~/alt\n" + block("plugin", "zlib_save = gz"),
@@ -164,7 +165,7 @@ def test_an_mdbox_may_be_compressed_on_two_volumes_and_not_purged(site):
     is_recorded(site, {"INBOX": 2, "Old/2019": 4})
 
 
-@full_only
+@in_turn
 @only_own
 @pytest.mark.dovecot23
 def test_encrypted_mail_is_recorded_without_its_private_key(site):
@@ -178,7 +179,7 @@ def test_encrypted_mail_is_recorded_without_its_private_key(site):
     is_recorded(site, mail)
 
 
-@full_only
+@in_turn
 def test_indexes_and_control_files_may_lie_on_another_volume(site):
     fast = site.dovecot.homes
     site.start(site.either(
@@ -189,7 +190,7 @@ def test_indexes_and_control_files_may_lie_on_another_volume(site):
     is_recorded(site, {"INBOX": 3, "Sent": 2})
 
 
-@full_only
+@in_turn
 def test_the_record_stays_while_indexes_are_only_in_memory(site):
     """Dovecot keeps them there when their volume is full."""
     in_memory = site.either("mail_location = maildir:~/Maildir:INDEX=MEMORY",
@@ -208,7 +209,7 @@ def test_the_record_stays_while_indexes_are_only_in_memory(site):
     site.holds({"INBOX": 5, "Sent": 2})
 
 
-@full_only
+@in_turn
 def test_a_maildir_and_the_folder_of_a_colleague_may_be_symlinks(site):
     site.start(users=(ANNA, BO))
     site.save({"INBOX": 2})
@@ -221,7 +222,7 @@ def test_a_maildir_and_the_folder_of_a_colleague_may_be_symlinks(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_the_user_database_may_give_each_user_another_format(site):
     users = (ANNA, "old", "new")
     site.dovecot.set_userdb_fields("old", site.either(
@@ -253,7 +254,7 @@ def test_all_folders_may_lie_below_the_inbox(site):
     is_recorded(site, {"INBOX": 1, "INBOX/Work": 2, "INBOX/Work/2026": 1})
 
 
-@full_only
+@in_turn
 def test_the_record_has_a_slash_where_the_separator_is_a_dot(site):
     site.separator = "."
     site.start(block("namespace inbox", "separator = ."))
@@ -261,7 +262,7 @@ def test_the_record_has_a_slash_where_the_separator_is_a_dot(site):
     is_recorded(site, {"INBOX": 1, "Work/2026": 2})
 
 
-@full_only
+@in_turn
 def test_an_alias_for_an_old_prefix_adds_no_folders(site):
     site.start(block("namespace old", "prefix = INBOX/", "separator = /",
                      site.either("location = maildir:~/Maildir", "mail_path = ~/Maildir"),
@@ -270,7 +271,7 @@ def test_an_alias_for_an_old_prefix_adds_no_folders(site):
     is_recorded(site, mail)
 
 
-@full_only
+@in_turn
 def test_a_second_personal_namespace_is_recorded(site):
     site.start(block("namespace archive", "prefix = Archive/", "separator = /",
                      site.either("location = maildir:~/archive", "mail_path = ~/archive")))
@@ -279,7 +280,7 @@ def test_a_second_personal_namespace_is_recorded(site):
     is_recorded(site, {"INBOX": 1, "Sent": 1, "Archive/2025": 2})
 
 
-@full_only
+@in_turn
 @only_own
 @pytest.mark.dovecot23
 def test_status_names_an_unlisted_namespace_with_mail_of_its_own(site):
@@ -298,7 +299,7 @@ def test_status_names_an_unlisted_namespace_with_mail_of_its_own(site):
     site.counts(mail)
 
 
-@full_only
+@in_turn
 def test_public_folders_belong_to_no_user(site):
     public = site.dovecot.make_directory(site.dovecot.dir / "public")
     site.start(block(
@@ -316,7 +317,7 @@ def test_public_folders_belong_to_no_user(site):
         site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_a_shared_folder_is_recorded_only_with_its_owner(site):
     shares = site.dovecot.make_directory(site.dovecot.dir / "shares") / "dict"
     site.start(*acl(site), site.either(
@@ -339,7 +340,7 @@ def test_a_shared_folder_is_recorded_only_with_its_owner(site):
     assert site.folders(BO) == {"INBOX": 2}
 
 
-@full_only
+@in_turn
 def test_virtual_folders_add_no_messages(site):
     site.start(plugins(site, "virtual"), block(
         "namespace virtual", "prefix = Virtual/", "separator = /", site.either(
@@ -357,7 +358,7 @@ def test_virtual_folders_add_no_messages(site):
 
 # ---- names of folders, and keywords
 
-@full_only
+@in_turn
 def test_names_may_be_long_or_have_special_characters(site):
     names = ["INBOX", "50% off", "a*b", 'a"b', r"a\b", "it's", "R&D", "#1", "(old)", "{1}", "x~",
              " blank", "x" * 200, "Lists/" + "x" * 200, "inbox2"]
@@ -366,14 +367,14 @@ def test_names_may_be_long_or_have_special_characters(site):
     is_recorded(site, mail)
 
 
-@full_only
+@in_turn
 def test_names_in_a_maildir_may_have_escaped_dots(site):
     site.start(site.either(plugins(site, "listescape"), r'mailbox_list_storage_escape_char = "\\"'))
     site.save(mail := {"INBOX": 1, "example.org/v1.2": 2})
     is_recorded(site, mail)
 
 
-@full_only
+@in_turn
 def test_a_composed_name_and_that_of_a_mac_stay_apart(site):
     site.start()
     site.save({"INBOX": 1, "Caf\u00e9": 2})
@@ -381,7 +382,7 @@ def test_a_composed_name_and_that_of_a_mac_stay_apart(site):
     is_recorded(site, {"INBOX": 1, "Caf\u00e9": 2, "Cafe\u0301": 2})
 
 
-@full_only
+@in_turn
 def test_names_on_the_disk_may_be_utf8_or_latin1(site):
     site.start()
     site.save({"INBOX": 1, "Plain": 2, "Entwürfe": 1})
@@ -392,7 +393,7 @@ def test_names_on_the_disk_may_be_utf8_or_latin1(site):
     is_recorded(site, mail)
 
 
-@full_only
+@in_turn
 @pytest.mark.parametrize("utf7", ["&AAk-", "&AAo-"], ids=["tab", "newline"])
 def test_a_control_character_in_a_name_becomes_a_question_mark(site, utf7):
     site.start()
@@ -403,7 +404,7 @@ def test_a_control_character_in_a_name_becomes_a_question_mark(site, utf7):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_the_maildirs_of_an_old_courier_are_recorded(site):
     site.start()
     site.save({"INBOX": 2, "Plain": 3})
@@ -413,7 +414,7 @@ def test_the_maildirs_of_an_old_courier_are_recorded(site):
     is_recorded(site, {"INBOX": 2, "Plain": 3, "INBOX/Sent": 3})
 
 
-@full_only
+@in_turn
 def test_subscriptions_may_name_folders_that_do_not_exist(site):
     site.start()
     site.save(mail := {"INBOX": 1, "Work/2025/Q1": 2, "Work/2026": 1})
@@ -427,7 +428,7 @@ def test_subscriptions_may_name_folders_that_do_not_exist(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_a_message_may_have_more_keywords_than_a_file_name_can_tell(site):
     site.start()
     site.save({"INBOX": 3})
@@ -436,7 +437,7 @@ def test_a_message_may_have_more_keywords_than_a_file_name_can_tell(site):
     is_recorded(site, {"INBOX": 3})
 
 
-@full_only
+@in_turn
 def test_keywords_that_imap_cannot_write_are_dropped(site):
     site.start()
     site.save({"INBOX": 1})
@@ -453,7 +454,7 @@ def test_keywords_that_imap_cannot_write_are_dropped(site):
 
 # ---- plugins and settings
 
-@full_only
+@in_turn
 def test_mail_is_recorded_although_an_acl_hides_it_from_its_owner(site):
     site.start(*acl(site))
     site.save(mail := {"INBOX": 1, "Archive": 3, "Locked": 2})
@@ -462,7 +463,7 @@ def test_mail_is_recorded_although_an_acl_hides_it_from_its_owner(site):
     is_recorded(site, mail)
 
 
-@full_only
+@in_turn
 def test_the_record_follows_deleted_mail_into_the_folder_of_lazy_expunge(site):
     site.start(plugins(site, "lazy_expunge"),
                site.either(block("plugin", "lazy_expunge = EXPUNGED"),
@@ -478,7 +479,7 @@ def test_the_record_follows_deleted_mail_into_the_folder_of_lazy_expunge(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_a_look_sets_off_no_autoexpunge_no_last_login_and_no_quota_file(site):
     last_login = site.dovecot.homes / "last-login"
     site.start(plugins(site, "quota", "last_login"), *site.either(
@@ -502,7 +503,7 @@ def test_a_look_sets_off_no_autoexpunge_no_last_login_and_no_quota_file(site):
     site.accept_changes()
 
 
-@full_only
+@in_turn
 def test_debug_lines_and_warnings_of_dovecot_are_no_problem(site):
     site.start(site.either("mail_debug = yes\nssl_protocols = !SSLv3",
                            "log_debug = category=mail OR category=storage"))
@@ -513,7 +514,7 @@ def test_debug_lines_and_warnings_of_dovecot_are_no_problem(site):
     deletion_is_recorded(site, mail, "Old")
 
 
-@full_only
+@in_turn
 def test_a_sieve_script_that_dovecot_lists_as_a_folder_is_no_problem(site):
     site.start()
     site.save(mail := {"INBOX": 1, "Old": 1})
@@ -549,7 +550,7 @@ def test_the_record_follows_a_maildir_from_a_backup(site):
     site.says_not("MQ-FEED-USER")
 
 
-@full_only
+@in_turn
 def test_status_names_two_folders_with_one_guid(site):
     site.start()
     site.save(mail := {"INBOX": 1, "Work": 3})
@@ -573,7 +574,7 @@ def test_a_folder_full_of_unreadable_messages_is_recorded(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_an_unreadable_message_has_no_size_until_its_repair(site):
     def without_size():
         return [int(each["uid"]) for each in site.inbox() if int(each["size_bytes"]) == 0]
@@ -593,7 +594,7 @@ def test_an_unreadable_message_has_no_size_until_its_repair(site):
     assert without_size() == []
 
 
-@full_only
+@in_turn
 def test_status_names_a_message_that_a_virus_scanner_has_changed(site):
     site.start()
     site.save({"INBOX": 4})
@@ -608,7 +609,7 @@ def test_status_names_a_message_that_a_virus_scanner_has_changed(site):
 
 # ---- users
 
-@full_only
+@in_turn
 def test_names_of_users_may_have_blanks_umlauts_and_plus_signs(site):
     users = [ANNA, "anna smith", "anna smith jr", "anna+news@example.org", "müller@example",
              "anna@example.org"]
@@ -624,7 +625,7 @@ def test_names_of_users_may_have_blanks_umlauts_and_plus_signs(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_the_list_of_users_may_spell_a_name_otherwise_than_dovecot(site):
     listed = "Anna@Example.Org"
     site.start(without_domains(site), assigned=[listed])
@@ -638,7 +639,7 @@ def test_the_list_of_users_may_spell_a_name_otherwise_than_dovecot(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_accounts_without_mail_or_without_a_home_are_no_problem(site):
     site.dovecot.set_userdb_fields("homeless", f"userdb_home={site.dovecot.dir}/nowhere/homeless")
     site.start(users=(ANNA, BO, "homeless"))
@@ -651,7 +652,7 @@ def test_accounts_without_mail_or_without_a_home_are_no_problem(site):
     site.holds({"INBOX": 2}, user=BO)
 
 
-@full_only
+@in_turn
 def test_a_user_who_gets_a_shard_late_is_recorded_without_a_sweep(site):
     site.start(assigned=[])
     site.save({"INBOX": 2})
@@ -664,7 +665,7 @@ def test_a_user_who_gets_a_shard_late_is_recorded_without_a_sweep(site):
     site.says_not(f"user assign {ANNA}")
 
 
-@full_only
+@in_turn
 def test_the_users_of_two_databases_are_each_recorded_once(site):
     more = site.dovecot.dir / "more"
     more.write_text("".join(f"{user}::{OWNER.pw_uid}:{OWNER.pw_gid}::{site.dovecot.home(user)}::\n"
@@ -679,7 +680,7 @@ def test_the_users_of_two_databases_are_each_recorded_once(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_a_static_user_database_needs_a_file_of_names(site):
     user, ids = "anna@example.org", (f"uid={OWNER.pw_uid}", f"gid={OWNER.pw_gid}")
     home = f"home={site.dovecot.homes}/" + site.either("%n", "%{user | username}")
@@ -698,7 +699,7 @@ def test_a_static_user_database_needs_a_file_of_names(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_the_accounts_of_debians_default_dovecot_appear_without_a_command(site):
     """It has PAM, mbox files, and the accounts of the system. Only Dovecot sees our accounts."""
     dovecot, uid = site.dovecot, 23456
@@ -759,7 +760,7 @@ def test_mail_for_an_alias_is_followed_under_its_new_id(site):
     site.has_fate(second, "deleted")
 
 
-@full_only
+@in_turn
 def test_mail_is_followed_through_a_content_filter_that_was_down(site):
     site.start(users=[])
     port = site.lab.port()
@@ -781,7 +782,7 @@ def act_as_syslog(postfix, file, end):
                              time.strftime("%F") + r" \1 mail.info", source.read()))
 
 
-@full_only
+@in_turn
 def test_a_log_may_have_another_format_and_a_transport_its_own_name(site):
     port, log, end = site.lab.port(), site.lab.dir / "mail.log", threading.Event()
     site.start(users=[])
@@ -799,7 +800,7 @@ def test_a_log_may_have_another_format_and_a_transport_its_own_name(site):
     assert re.search(f"mail.info postfix-slow/smtp.* {id}: .*status=sent", log.read_text())
 
 
-@full_only
+@in_turn
 def test_mail_for_a_full_mailbox_waits_and_then_arrives(site):
     site.start(plugins(site, "quota"), "quota_full_tempfail = yes", without_domains(site),
                site.either(block("plugin", "quota = count:User quota", "quota_vsizes = yes",
@@ -818,7 +819,7 @@ def test_mail_for_a_full_mailbox_waits_and_then_arrives(site):
     site.has_no_problem()
 
 
-@full_only
+@in_turn
 def test_one_instance_may_take_mail_and_another_one_send_it(site):
     between, port = site.lab.port(), site.lab.port()
     site.start(users=[])
@@ -835,7 +836,7 @@ def test_one_instance_may_take_mail_and_another_one_send_it(site):
 
 # ---- the machine
 
-@full_only
+@in_turn
 def test_status_names_a_stopped_dovecot_and_a_stopped_postfix(site):
     host = site.feed.name
     site.start()
@@ -855,7 +856,7 @@ def test_status_names_a_stopped_dovecot_and_a_stopped_postfix(site):
     site.holds({"INBOX": 2})
 
 
-@full_only
+@in_turn
 def test_the_first_address_of_each_name_may_be_dead(site):
     """The cluster bootstraps itself, and the feed reports. Only our programs know the name."""
     lab, cluster = site.lab, site.cluster

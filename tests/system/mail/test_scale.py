@@ -14,11 +14,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from lib.cluster import ini
+from lib.cluster import DEFAULT_TIMERS, ini
 from lib.dovecot import OWNER
 from lib.lab import Process, run
 from lib.measure import processor_ms
-from lib.old_commit import DEFAULT_TIMERS
 from lib.reporting import (THREE_SITES, Reporter, Store, assign, descendants, numbers, proc,
                            wait_until_recorded)
 from lib.wait import eventually
@@ -183,7 +182,7 @@ def seconds_of(function, *arguments):
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(30, full=1800)
 def test_all_messages_reach_the_other_site(cluster, lab, full):
     messages, mailboxes, rounds = (1000000, 2000, 3) if full else (5000, 50, 1)

@@ -13,7 +13,7 @@ from lib.cluster import THREE_NODES
 from lib.load import Load
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(30, full=150)
 def test_three_nodes_become_five_and_three_again(members, cluster, lab, full):
     pauses_ms = [grow_and_shrink(members, cluster, lab) for _ in range(5 if full else 1)]
@@ -41,5 +41,5 @@ def grow_and_shrink(members, cluster, lab):
     writer.goes_on(1000)
     members.wait_until_well()
     writer.holds()
-    lab.burn(cluster.nodes.values())
+    lab.kill(cluster.nodes.values())
     return writer.number(r"\bgap_ms=(\d+)")

@@ -21,7 +21,7 @@ DISK_SIZE = "600m"
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(40, full=170)
 @pytest.mark.parametrize("draw", [0, *(pytest.param(n, marks=pytest.mark.full_only)
                                        for n in (1, 2))])
@@ -75,7 +75,7 @@ def replace_until_admitted(members, node, loss, disk):
 
 def second_fault(fault, members, node, leader, link, disk):
     if fault == "kill":
-        members.lab.burn([node, leader])
+        members.lab.kill([node, leader])
         node.start()
         leader.start()
     elif fault == "freeze":

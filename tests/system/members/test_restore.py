@@ -36,7 +36,7 @@ def test_a_restored_cluster_has_the_same_records(sites, members, cluster, lab):
     cluster.ctl(f"snapshot save {backup}")
     keys = ["--ca", cluster.dir / "ca",
             "--log-key", shutil.copy(cluster.dir / "bj1/log.key", lab.dir)]
-    lab.burn(cluster.nodes.values())
+    lab.kill(cluster.nodes.values())
     for node in cluster.nodes.values():
         shutil.rmtree(node.dir)
 
@@ -64,7 +64,7 @@ def test_a_restored_cluster_has_the_same_records(sites, members, cluster, lab):
     mail_is_copied(sites, total=9)
 
     # It restarts without the seeds, and replaces a node.
-    lab.burn(cluster.nodes.values())
+    lab.kill(cluster.nodes.values())
     seeds = list(cluster.dir.glob("*/*.seed"))
     assert seeds
     for seed in seeds:

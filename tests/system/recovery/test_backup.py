@@ -84,7 +84,7 @@ def test_dead_shards_block_no_backup(cluster, lab):
     assert states(json.loads(saved)["data"]) == {
         "directory": "confirmed", "mail-beijing": "confirmed", "mail-shanghai": "confirmed",
         "lame": "unconfirmed", "dead": "missing"}
-    lab.burn(cluster.nodes.values())
+    lab.kill(cluster.nodes.values())
 
     inspected = cluster.screen(f"snapshot inspect {lab.dir}/backup", code=EXIT_YELLOW)
     new, restored = restore(cluster, lab.dir / "backup")

@@ -168,7 +168,7 @@ def test_recover_and_its_node_are_killed_at_each_step_and_lose_nothing(cluster, 
             pass
         assert sh1.is_running()
         assert command.is_running() or command.wait() == 0
-        lab.burn([command, sh1])
+        lab.kill([command, sh1])
         sh1.start()
 
     for pattern in ("recover.mqsnap?*", "recover.mqsnap", "*.seed", "bootstrap.pb.part", "none"):

@@ -95,7 +95,7 @@ def test_the_keys_of_a_node_and_of_a_mail_host_are_shut_out_on_each_port(sites, 
         eventually(lambda: "connection.revoked" in "".join(revocations(process, f"host {host}")))
 
     # The other feed keeps the list, also when it starts while no node answers.
-    lab.burn(cluster.nodes.values())
+    lab.kill(cluster.nodes.values())
     shanghai.feed.stop()
     shanghai.feed.start()
     eventually(lambda: stolen.is_refused(shanghai.copy_port, COPY_PORT))

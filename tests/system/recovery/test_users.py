@@ -75,7 +75,7 @@ class Backup(Process):
     def restore(self):
         """Destroys the cluster, and returns a new one that begins with this backup."""
         old, new = self.cluster, Cluster(self.lab)
-        self.lab.burn(old.nodes.values())
+        self.lab.kill(old.nodes.values())
         new.dir = self.lab.dir / "restored"
         old.ctl(f"snapshot restore {self.file} --from {self.lab.dir}/topology.ini --out {new.dir} "
                 f"--ca {old.dir}/ca")
@@ -182,7 +182,7 @@ def test_changes_whose_node_dies_are_finished_or_taken_back(lab, cluster, link):
     for n in waves:
         backup.allowed += n in (2, 4)
         clients += start_wave(cluster, n)
-    lab.burn([cluster.nodes["bj1"], *clients])
+    lab.kill([cluster.nodes["bj1"], *clients])
     link.command("delay 0")
     cluster.nodes["bj1"].start()
     backup.finish()

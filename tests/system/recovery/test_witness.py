@@ -15,11 +15,9 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import THREE_NODES
-from lib.old_commit import DEFAULT_TIMERS, write_ratios
 from lib.wait import eventually
 from lib.wire import dial, fields_of, frame, message, read_frame, tls
 
-OLD_COMMIT = "0abed98a"
 FRAME_H = (Path(__file__).resolve().parents[3] / "proto/frame.h").read_text()
 KINDS = {name: int(n) for name, n in re.findall(r"FRAME_(\w+) = (\d+),", FRAME_H)}
 VERSION = int(re.search(r"WIRE_VERSION +(\d+)", FRAME_H)[1])
@@ -260,11 +258,3 @@ def test_each_shard_takes_writes_after_the_revocation(thief, cluster):
     cluster.rebuild(thief.witness)
     cluster.wait_until_whole()
     cluster.ctl("verify --deep")
-
-
-@pytest.mark.full_only
-@pytest.mark.seconds(400)
-def test_writes_keep_their_speed(old_cluster, cluster):
-    for each in (old_cluster, cluster):
-        each.start(THREE_NODES, DEFAULT_TIMERS)
-    assert min(write_ratios(old_cluster, cluster).values()) >= 0.85

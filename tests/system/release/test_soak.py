@@ -180,6 +180,7 @@ def test_no_mail_is_lost_and_all_heals_by_itself(sites, cluster, lab, ledger, fu
         state = site.feed.settings["feed.state_directory"]
         faults.mount_disks({site.dovecot.homes: site.dovecot, state: site.feed})
         shutil.chown(state, site.feed.settings["feed.user"])
+    sites.retry_soon()
     outside = shadows.start(sites, ledger, full, feed=routing.with_probes(lab))
     for key, value in {"interval_min": "0s", "return_after": "10s" if full else "2s"}.items():
         cluster.change(f"config set failover.{key} {value}", confirm=f"failover.{key}")

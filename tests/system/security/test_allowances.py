@@ -17,7 +17,7 @@ def names_stores(cluster, host, options=""):
         f"greedy --nodes {addresses(*cluster.nodes.values())} --host {host} {options}")
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(20)
 def test_a_full_table_has_room_for_another_certificate(cluster):
     start_one_shard(cluster)

@@ -15,7 +15,7 @@ from lib.lab import run
 from lib.machines import DOVECOT, Machine
 from lib.wait import eventually
 
-pytestmark = [pytest.mark.container, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.container, pytest.mark.sanitized()]
 pytest_generate_tests = debian_releases
 ANNA = "anna@example.org"
 ATTACK = Path(__file__).with_name("attack.pl")

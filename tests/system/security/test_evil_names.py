@@ -44,7 +44,7 @@ def manual_pages(lab):
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(20)
 def test_no_name_deceives(cluster, lab, monkeypatch):
     monkeypatch.setenv("LC_ALL", "C.UTF-8")

@@ -13,7 +13,7 @@ from lib.lab import run
 DOCUMENT = Path(__file__).resolve().parents[3] / "docs/security.md"
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(15)
 def test_each_certificate_may_do_what_the_document_says(cluster, lab):
     bj1, _, _ = start_one_shard(cluster, "anna")

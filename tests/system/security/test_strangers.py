@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from lib.cluster import DEFAULT_TIMERS
 from lib.holder import NO_POSTFIX, NO_USERS, Holder, addresses, start_one_shard
-from lib.old_commit import DEFAULT_TIMERS
 from lib.wait import eventually
 
 GAP_MS_MAX = 2000  # without an answer on an open connection
@@ -88,7 +88,7 @@ def ms_until(look):
 
 
 @pytest.mark.root
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(25, full=350)
 def test_a_crowd_keeps_nobody_out(cluster, link, full, seed):
     siege = Siege(cluster, link, full)

@@ -298,7 +298,7 @@ def old_connections_end(port, bj1, certificates):
         others.append(certificates["good"].background(stay))
     assert oldest.wait() == 0
     port.serves()
-    port.lab.burn(others)
+    port.lab.kill(others)
 
 
 def a_feed_stays_connected_through_reloads(bj1, mx1):

@@ -12,7 +12,7 @@ from lib.shadows import ANNA, BORIS, CHEN, LATER, REMOTE
 from lib.wait import eventually
 
 LANES = 4  # mailhost/shadow/replay.h
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 @pytest.mark.seconds(100, full=900)

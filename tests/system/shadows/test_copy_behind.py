@@ -8,7 +8,7 @@ from lib import shadows
 from lib.shadows import ANNA, BORIS, CHEN
 from lib.wait import TIMEOUT_SECONDS, eventually
 
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 @pytest.mark.seconds(80, full=1700)

@@ -13,7 +13,7 @@ from lib.shadows import ANNA, BORIS, CHEN, REMOTE
 from lib.wait import TIMEOUT_SECONDS, eventually
 
 SIZE, ROUND_TRIP_MS = 20 << 10, 30
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 def took_ms(step):

@@ -14,9 +14,10 @@ from lib.wait import eventually
 pytestmark = pytest.mark.root
 
 
-@pytest.mark.unsanitized
+@pytest.mark.sanitized()
 @pytest.mark.seconds(70)
 def test_prefer_refuses_nothing(sites, beijing, shanghai, cluster, ledger, full):
+    sites.retry_soon()
     outside = shadows.start(sites, ledger, full, shadow="prefer", mode="manual",
                             feed={"postfix.spool_max": "1MB"})
     beijing.feed.crash()
@@ -53,6 +54,7 @@ def test_prefer_refuses_nothing(sites, beijing, shanghai, cluster, ledger, full)
 
 @pytest.mark.seconds(90)
 def test_require_defers_and_loses_nothing(sites, beijing, shanghai, cluster, ledger, full):
+    sites.retry_soon()
     outside = shadows.start(sites, ledger, full, mode="manual")
 
     def answer(site, to=REMOTE):

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from lib import shadows
+from lib import builds, shadows
 from lib.shadows import ANNA, LATER
 from lib.wait import TIMEOUT_SECONDS, eventually
 
@@ -19,7 +19,9 @@ pytestmark = pytest.mark.root
 @pytest.mark.seconds(90, full=400)
 @pytest.mark.parametrize("fire", [0, *(pytest.param(n, marks=pytest.mark.full_only)
                                        for n in range(1, 6))])
+@pytest.mark.sanitized(*builds.ALL)
 def test_no_accepted_mail_is_lost(sites, beijing, shanghai, cluster, lab, ledger, full, fire):
+    sites.retry_soon()
     outside = shadows.start(sites, ledger, full)
     assert "No accepted mail would be lost" in cluster.details()
     copy_again = shadows.stop_copying(ANNA, to=shanghai)

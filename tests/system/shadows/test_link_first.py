@@ -8,7 +8,7 @@ from lib import shadows
 from lib.shadows import ANNA, CHEN, LATER
 from lib.wait import eventually
 
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 def cut_off_beijing(link):
@@ -18,6 +18,7 @@ def cut_off_beijing(link):
 
 @pytest.mark.seconds(70, full=120)
 def test_with_require_nothing_is_lost(sites, beijing, shanghai, link, ledger, full):
+    sites.retry_soon()
     outside = shadows.start(sites, ledger, full)
     with shadows.senders(sites, ledger, outside, clients=4, pause_seconds=0.3) as accepted:
         eventually(lambda: len(accepted) >= 10)

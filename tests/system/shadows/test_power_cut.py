@@ -12,7 +12,7 @@ from lib.lab import Process
 from lib.shadows import REMOTE
 from lib.wait import eventually
 
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 def syncs_of(name, directory):

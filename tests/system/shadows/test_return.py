@@ -12,7 +12,7 @@ from lib.shadows import ANNA, CHEN, LATER
 from lib.wait import TIMEOUT_SECONDS, eventually
 
 WAYS = ("its disk", "a copy of its disk", "a cut")
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 @pytest.mark.seconds(120, full=200)
@@ -21,6 +21,7 @@ pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
 def test_nothing_arrives_twice(sites, beijing, shanghai, cluster, link, ledger, full, seed, turn):
     way = WAYS[(seed + turn) % len(WAYS)]
     print(f"Beijing returns from {way}.")
+    sites.retry_soon()
     outside = shadows.start(sites, ledger, full)
     anna = ledger.client(ANNA)
     copy_again = shadows.stop_copying(ANNA, to=shanghai)
@@ -97,7 +98,7 @@ def test_nodes_that_start_after_the_fire_know_who_takes_over(sites, beijing, sha
     cluster.change("config set copy.delay_max 10s", confirm="copy.delay_max")
     outside.gets_mail(LATER, at=beijing, count=3)
     beijing.burn()
-    cluster.lab.burn(cluster.nodes_at("shanghai"))
+    cluster.lab.kill(cluster.nodes_at("shanghai"))
     for node in cluster.nodes_at("shanghai"):
         node.start()
     outside.opens()

@@ -27,7 +27,7 @@ rspamd_config:register_symbol{name = 'EDIT', type = 'idempotent', callback = fun
 end}
 """
 SIEVE = f'require ["vacation", "copy"];\nredirect :copy "{REMOTE}";\nvacation "away";\n'
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 def start_rspamd(lab):
@@ -117,6 +117,7 @@ def test_each_replay_equals_its_original(sites, beijing, shanghai, cluster, lab,
     eventually(lambda: len(outside.arrivals), equals=12, seconds=200)
     eventually(lambda: [item["queue_name"] for item in shanghai.postfix.queue()], equals=["hold"])
     shanghai.postfix.tool("postsuper", "-H", "ALL")
+    shanghai.postfix.tool("postqueue", "-f")
     shadows.wait_until_replayed(shanghai)
     got = {subject_of(each.text): each for each in outside.arrivals}
     assert len(outside.arrivals) == len(got) and got.keys() == originals.keys()

@@ -10,7 +10,7 @@ from lib.dovecot import PASSWORD
 from lib.shadows import ANNA, CHEN, LATER, answer_to
 from lib.wait import TIMEOUT_SECONDS, eventually
 
-pytestmark = [pytest.mark.root, pytest.mark.unsanitized]
+pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
 
 def answer(site, client, sender="sender@ledger.test", login=None):

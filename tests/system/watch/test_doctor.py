@@ -9,7 +9,7 @@ from lib.cluster import EXIT_YELLOW, THREE_NODES, ini
 from lib.console import start_sites
 from lib.dns import NameServer
 from lib.dovecot import with_attributes
-from lib.lab import Process, run
+from lib.lab import Process, run, with_clock
 from lib.pager import Pager
 from lib.postfix import Postfix
 from lib.wait import eventually
@@ -114,7 +114,7 @@ def test_a_healthy_lab_has_no_finding_until_it_falls_sick(sites, beijing, shangh
 
     print("Time passes.")
     for days, late in (3, {"backup"}), (89, {"backup", "read-back"}), (800, OF_TIME):
-        done = run("faketime", "-f", f"+{days}d", build.gcc / "bin/clusterctl", "-o", "json",
+        done = run(*with_clock(f"+{days}d"), build.gcc / "bin/clusterctl", "-o", "json",
                    "doctor", *OF_TIME, "--config", cluster.dir / "operator/clusterctl.conf",
                    code=EXIT_YELLOW)
         assert failed(json.loads(done.stdout)["data"]["checks"]) == late
@@ -177,7 +177,7 @@ def test_a_lost_relay_counts_until_its_queue_is_forgotten(cluster, beijing, shan
         relay.start(smtp_address="127.0.0.1")
     finds(cluster, {"feeds", "smtp", "queues"}, "ok")
     eventually(lambda: len(cluster.ask("queue list")["queues"]), equals=3)
-    cluster.lab.burn([relays[2], *cluster.nodes.values()])
+    cluster.lab.kill([relays[2], *cluster.nodes.values()])
     cluster.start_nodes()
     eventually(lambda: checks(cluster, "feeds")[0]["value"],
                equals="burns has a queue, but no feed")
@@ -209,7 +209,7 @@ def test_a_badly_built_cluster(cluster, link, build):
     nodes["wit1"].start()
     nodes["sh1"].spawn(lab.build / "next/mailquorumd", "--config",
                        nodes["sh1"].dir / "mailquorumd.conf")
-    nodes["wit2"].spawn("env", "FAKETIME_DONT_FAKE_MONOTONIC=1", "faketime", "-f", "+2s",
+    nodes["wit2"].spawn(*with_clock("+2s"), "FAKETIME_DONT_FAKE_MONOTONIC=1",
                         build.gcc / "bin/mailquorumd", "--config",
                         nodes["wit2"].dir / "mailquorumd.conf")
     cluster.wait_until_whole()

@@ -66,7 +66,7 @@ def test_a_fire_from_its_first_second_to_the_signature(sites, beijing, shanghai,
     assert "still open" in cluster.screen("incident close --name Li", code=REFUSED)
 
     print("All nodes restart.")
-    cluster.lab.burn(cluster.nodes.values())
+    cluster.lab.kill(cluster.nodes.values())
     cluster.nodes["sh1"].start()
     eventually(lambda: "Li: call" in cluster.screen("incident show"))  # also without a quorum
     cluster.nodes["wit1"].start()

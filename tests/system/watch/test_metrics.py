@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from lib.console import Console, start_sites
-from lib.lab import Process, run
+from lib.lab import Process, run, with_clock
 from lib.wait import eventually
 
 ANNA, BO = "anna@beijing.test", "bo@shanghai.test"
@@ -115,7 +115,7 @@ def test_status_announces_a_disk_that_fills(cluster, build, full):
     cluster.create({"bj1": "beijing"}, shards="[shard mail]\npreference = beijing\n")
     node = cluster.nodes["bj1"]
     cluster.lab.mount_disk(node.dir / "data", "1500m")
-    node.spawn("faketime", "-f", f"+0 x{speed}", build.gcc / "bin/mailquorumd", "--config",
+    node.spawn(*with_clock(f"+0 x{speed}"), build.gcc / "bin/mailquorumd", "--config",
                node.dir / "mailquorumd.conf")
     cluster.wait_until_whole()
     file, began = node.dir / "data/big", time.monotonic()
