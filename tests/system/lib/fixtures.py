@@ -16,6 +16,7 @@ from lib.ledger import Ledger
 from lib.link import Link
 from lib.machines import Machines
 from lib.members import Members
+from lib.ordinary.site import Ordinary
 from lib.sites import Sites
 
 
@@ -69,6 +70,12 @@ def beijing(sites):
 @pytest.fixture
 def shanghai(sites):
     return sites.shanghai
+
+
+@pytest.fixture
+def ordinary(sites, ledger, full):
+    """ordinary.start() starts the sites, too."""
+    return Ordinary(sites, ledger, full)
 
 
 @pytest.fixture
