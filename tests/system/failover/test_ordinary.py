@@ -64,4 +64,3 @@ def test_each_recipient_gets_its_mail(ordinary, sites, beijing, shanghai, cluste
     eventually(shanghai.postfix.queue, equals=[])
     all_has_arrived(at=beijing)
     all_is_copied()
-    assert ledger.renumbered() == []

@@ -36,6 +36,7 @@ class Ordinary:
         self.tickets = Pipe(self.lab.dir / "tickets")
         self.traits: set[str] = set()
         self.users: list[str] = []
+        self._has_failed_over = False
         self._senders = (f"friend{n}@ledger.test" for n in itertools.count())
         self._owed_answers: set[str] = set()  # the senders who must learn of the vacation
 
@@ -104,12 +105,17 @@ class Ordinary:
     def mail_arrives(self, at: Site, during_failover: bool = False) -> None:
         """This Postfix accepts one message for each kind of recipient, and by each way in."""
         def times_max(address: str) -> int:
-            """The survivor replays each queue file that it has handed on during the failover."""
-            if not during_failover or "handed_on_once" in self.traits:
+            """The survivor replays each queue file that it has handed on during the failover.
+
+            For a minute it also replays the new mail for /etc/aliases of a host that has returned.
+            """
+            if "handed_on_once" in self.traits:
                 return 1
             is_local = address in (self._local("root", at), self._local("support", at))
-            return 1 + ("content_filter" in self.traits) + is_local
+            return (1 + (during_failover and "content_filter" in self.traits)
+                    + (self._has_failed_over and is_local))
 
+        self._has_failed_over |= during_failover
         for address, places in self.routes(at).items():
             self.sends(address, places, at, times_max=times_max(address))
         if "vacation" in self.traits:

@@ -29,7 +29,7 @@ FAILING = {
     "unnamed_public_folder": "[copy] namespaces is at its default",
     "plain_master_user": "the passdb of the master user has no result_success",
     "host_names": "mail for /etc/aliases has the name of its host as its domain",
-    "handed_on_once": "what the survivor's filter or aliases take during a failover arrives once",
+    "handed_on_once": "around a failover, mail through the filter or /etc/aliases arrives once",
 }
 NEEDS = {"disabled_account": "sql", "leaver": "sql", "vacation_memory": "vacation",
          "guest_of_other_site": "shared_folder", "unnamed_public_folder": "public_folder",
