@@ -51,6 +51,8 @@ def pytest_configure(config):
     os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
     os.environ["LC_ALL"] = "C"
     LOGS.mkdir(parents=True, exist_ok=True)
+    if hasattr(config, "workerinput"):
+        os.setsid()  # a share of the processors of its own, as each server has (docs/testing.md)
 
 
 def usual_seconds(item):

@@ -7,7 +7,6 @@ import time
 
 import pytest
 
-from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.wait import eventually
 
 FOLDERS_AS_DIRECTORIES = {"2.3": "userdb_mail=maildir:~/Maildir:LAYOUT=fs",
@@ -43,7 +42,7 @@ def test_no_accident_takes_mail_from_the_copy(sites, beijing, shanghai, cluster,
               for n in range(25 if full else 1)]
     rubbish = trash.gets_files(at=beijing, count=150, directory=".Trash")
     home.set_userdb_fields(layout.user, FOLDERS_AS_DIRECTORIES[home.version])
-    sites.start(*users, format="maildir", nodes=FIVE_NODES if full else THREE_NODES)
+    sites.start(*users, format="maildir")
     # A login would give the POP3 user, who has no mail yet, an INBOX at the copy only.
     with_mail = [each for each in users if each != pop3.user]
     for each in with_mail:

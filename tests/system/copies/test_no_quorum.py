@@ -7,7 +7,6 @@ import time
 
 import pytest
 
-from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.repairs import mail_keeps_coming
 from lib.wait import eventually
 
@@ -39,7 +38,7 @@ def test_mail_is_copied_while_the_nodes_are_dead(sites, beijing, shanghai, clust
 
     users = [f"u{n}@{site.name}.test" for site in sites for n in range(3 if full else 1)]
     clients, steps = [ledger.client(user) for user in users], iter(range(100))
-    sites.start(*users, paired=False, nodes=FIVE_NODES if full else THREE_NODES)
+    sites.start(*users, paired=False)
     sites.pair()  # so the partner stands in no configuration file
     gets_mail_and_flags()
     eventually(cluster.says_all_mail_is_twice)

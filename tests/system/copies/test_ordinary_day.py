@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lib.cluster import EXIT_RED, FIVE_NODES, THREE_NODES
+from lib.cluster import EXIT_RED
 from lib.pager import Pager
 from lib.wait import eventually
 
@@ -85,7 +85,7 @@ def test_an_ordinary_day_pages_nobody_and_lost_mail_pages_once(sites, beijing, s
     players += [(mover, files_mail), (sorry, empties_trash)]
     leaves, marries, anna, bo = (user(f"{name}@beijing.test", {"": 15, ".Work": 5})
                                  for name in ("leaves", "marries", "anna", "bo"))
-    sites.start(*mail, format="maildir", nodes=FIVE_NODES if full else THREE_NODES,
+    sites.start(*mail, format="maildir",
                 settings={**pager.settings, "raft.election_timeout": "3s"})  # calm() sees each one
     eventually(lambda: ledger.lost(beijing) + ledger.lost(shanghai), equals=[], seconds=300)
     eventually(cluster.says_all_mail_is_twice, seconds=120)

@@ -7,7 +7,6 @@ from collections import Counter
 import pytest
 
 from lib import builds
-from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.front_end import FrontEnd
 from lib.mbsync import Mbsync
 from lib.routing import answer_of_lmtp, with_many_logins
@@ -56,7 +55,7 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
             ledger.client(user).gets_files(at=beijing, directory=folder)
     sites.retry_soon()  # a failover does not make Postfix try its deferred mail again
     sites.start(*users, BO, format="maildir", postfix=True, delay_ms=15, mode="auto",
-                dovecot=with_many_logins, nodes=FIVE_NODES if full else THREE_NODES)
+                dovecot=with_many_logins)
     for site in sites:
         cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}")
     door = FrontEnd(sites)

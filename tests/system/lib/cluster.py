@@ -108,7 +108,7 @@ class Cluster:
     def tune_nodes(self, settings=None):
         for node in self.nodes.values():
             with (node.dir / "mailquorumd.conf").open("a") as config:
-                config.write(ini({**SETTINGS, **(settings or {})}))
+                config.write(ini(SETTINGS | self.lab.node_settings | (settings or {})))
 
     def _dial_by(self, link, node):
         # All ports have five digits, so the strings in the protobuf file keep their lengths.
@@ -158,7 +158,7 @@ class Cluster:
         shutil.rmtree(node.dir, ignore_errors=True)
         self.ctl(f"join {self.lab.dir}/{node.name}.join --out {node.dir}")
         with (node.dir / "mailquorumd.conf").open("a") as config:
-            config.write(ini(SETTINGS))
+            config.write(ini(SETTINGS | self.lab.node_settings))
         node.start()
 
     def nodes_at(self, site):

@@ -13,7 +13,8 @@ DIR = Path(__file__).resolve().parents[3] / "build/debian13"
 PACKAGES = ("dovecot-imapd,dovecot-pop3d,dovecot-lmtpd,dovecot-sieve,dovecot-managesieved,"
             "dovecot-submissiond,dovecot-sqlite,dovecot-ldap,postfix,postfix-sqlite,"
             "dash,coreutils")  # for the commands in /etc/aliases
-PROGRAMS = ("/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/lib/postfix/sbin/master")
+PROGRAMS = ("/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/bin/doveconf",
+            "/usr/lib/postfix/sbin/master")
 STAMP = hashlib.sha256(repr((PACKAGES, PROGRAMS)).encode()).hexdigest()
 WRAPPER = """#!/bin/sh
 exec unshare -m sh -c 'mount --bind {usr} /usr && exec {program} "$@"' - "$@"

@@ -22,6 +22,10 @@ FORMATS = ("maildir", "sdbox", "mdbox")
 PASSWORD = "secret"
 IS_ROOT = os.getuid() == 0
 OWNER = pwd.getpwnam("nobody") if IS_ROOT else pwd.getpwuid(os.getuid())
+QUICK_DOVEADM = """#!/bin/sh
+[ "$1 $3" = "-c config" ] || exec {doveadm} "$@"
+file=$2; shift 3; exec {doveconf} -c "$file" "$@"
+"""
 
 
 @functools.cache
@@ -73,6 +77,15 @@ class Dovecot(Process):
             with self.lab.machine_network():
                 return debian13.programs() / name
         return Path("/usr/sbin" if name == "dovecot" else "/usr/bin") / name
+
+    def quick_doveadm(self):
+        """Each sweep calls `doveadm config`, which runs doveconf twice. This runs it once."""
+        script = self.dir / f"doveadm-{self.version}"
+        if not script.exists():
+            script.write_text(QUICK_DOVEADM.format(doveadm=self.program("doveadm"),
+                                                   doveconf=self.program("doveconf")))
+            script.chmod(0o755)
+        return script
 
     def add_user(self, user):
         self.add_account(user)

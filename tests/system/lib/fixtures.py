@@ -29,9 +29,7 @@ def lab(request, build, full, seed, network):
         mark = request.node.get_closest_marker("sanitized")
         programs = mark.args if mark else builds.OF_AREA.get(request.path.parent.name, builds.ALL)
         lab.build = builds.mix(lab.dir / "build", build.release, build.asan, programs)
-        # Idle sweeps are the largest cost of a lab. Tests with routing change mail through
-        # clients, which cause hints. So they keep the product's default.
-        lab.sweep_interval, lab.routed_sweep_interval = "4s", "10s"
+        lab.make_small()
     failed_before = request.session.testsfailed
     yield lab
     lab.close(failed=request.session.testsfailed > failed_before)

@@ -58,13 +58,22 @@ class Lab:
         # The path is short, because the name of a unix socket has at most 107 bytes.
         self.dir = Path(tempfile.mkdtemp(prefix="mq.", dir="/tmp"))
         self.dir.chmod(0o711)  # Dovecot and Postfix have users of their own
+        self.is_small = False
         self.sweep_interval = "2s"  # of each feed
         self.routed_sweep_interval = "2s"  # instead, with routing
+        self.node_settings = {}  # of each node, unless the test sets them
         self.processes = []
         self.cleanups = []  # functions that run when all processes have ended
         self.doors = defaultdict(set)  # for a machine: more ends at which others dial it
         self.fire = fire.Fire() if has_own_network else None
         self._ports = random.SystemRandom().sample(PORTS, len(PORTS))
+
+    def make_small(self):
+        """The small size shares the processors with other tests, so its idle programs do less."""
+        self.is_small = True
+        # Tests with routing change mail through clients, which cause hints.
+        self.sweep_interval, self.routed_sweep_interval = "4s", "10s"
+        self.node_settings = {"raft.segment_bytes": "4MB"}  # a node starts by writing two of them
 
     def program(self, name, machine="admin"):
         return self.installed.get(machine, self.build) / "bin" / name

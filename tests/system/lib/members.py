@@ -32,7 +32,7 @@ class Members:
 
     def create(self, nodes, settings=SMALL_LOGS):
         """Five nodes have a shard for each data centre. Three have one shard, `mail`."""
-        self._settings = {**self._timers, **settings}
+        self._settings = self._timers | self.lab.node_settings | settings
         five = nodes == FIVE_NODES
         self._shards = ["mail-beijing", "mail-shanghai"] if five else ["mail", "mail"]
         self.cluster.create(nodes, self._settings, shards=SHARDS if five else ONE_SHARD)

@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.wait import eventually
 
 # For Sites.choose_stores. The full size has each pair of versions, and each format.
@@ -17,7 +16,7 @@ WORK_FOLDER = "mailquorum-work-"
 
 def start(sites, user, full, feed=None, **more):
     feed = {"feed.lease_ttl": "2s", **(feed or {})}  # a killed feed waits for its old lease
-    sites.start(user, nodes=FIVE_NODES if full else THREE_NODES, feed=feed, **more)
+    sites.start(user, feed=feed, **more)
 
 
 def listing(site, user, fields):

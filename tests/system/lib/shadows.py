@@ -11,7 +11,6 @@ import time
 from collections import Counter, namedtuple
 
 from lib.clients import Smtp
-from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.routing import with_many_logins
 from lib.wait import eventually
 
@@ -95,8 +94,7 @@ def start(sites, ledger, full, *users, shadow="require", mode="auto", **more):
             "transport_maps": f"inline:{{remote.test={way}, later.test={way}, ledger.test={way}}}",
             "lmtp_destination_recipient_limit": 1, "lmtp_destination_concurrency_limit": 2}
         site.dovecot.config.append(with_many_logins)
-    sites.start(*users, postfix=True, shadow=shadow, mode=mode, delay_ms=15,
-                nodes=FIVE_NODES if full else THREE_NODES, **more)
+    sites.start(*users, postfix=True, shadow=shadow, mode=mode, delay_ms=15, **more)
     for site in sites:
         eventually(lambda: sites.cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}"))
     for user in users:

@@ -9,7 +9,7 @@ import shutil
 from collections import Counter
 
 from lib import routing
-from lib.cluster import FIVE_NODES
+from lib.cluster import FIVE_NODES, THREE_NODES
 from lib.dovecot import FORMATS, Dovecot, versions
 from lib.feed import Feed
 from lib.guard import Guard
@@ -92,7 +92,7 @@ class Sites:
         self.shanghai.dovecot.format = FORMATS[(run + seed + seed // 3) % 3]
 
     def start(self, *users, format=None, dovecot=None, feed=None, postfix=False, paired=True,
-              delay_ms=None, nodes=FIVE_NODES, settings=None, mode=None, shadow=None):
+              delay_ms=None, nodes=None, settings=None, mode=None, shadow=None):
         """Starts both sites. The seed draws the version and the format of each Dovecot.
 
         format    the format of both stores, for a test that touches their files
@@ -102,12 +102,14 @@ class Sites:
         shadow    the value of [postfix] shadow
         paired    the feeds copy from the start; otherwise they wait for pair()
         delay_ms  the sites talk through the link, which delays each direction so long
+        nodes     by default three at the small size, and five at the full size
         settings  more settings for all nodes
         mode      the hosts can route, and failover.mode has this value. It needs root.
                   Sites that are not paired wait for set_mode()
         """
         link = None if delay_ms is None else self.link
-        self.cluster.create(nodes, settings, link=link)
+        lab = self.cluster.lab
+        self.cluster.create(nodes or (THREE_NODES if lab.is_small else FIVE_NODES), settings, link)
         ways = list(zip(self, itertools.cycle((self.shanghai, self.beijing))))
         if link:  # a store has one address, so with three sites both senders share a route
             for site, other in zip(self._all[1:] + self._all[:1], self):
@@ -116,6 +118,7 @@ class Sites:
         if mode:
             routing.prepare(self, feed or {})
         for site, other in ways:
+            site.feed.is_quick = lab.is_small
             site.dovecot.format = format or site.dovecot.format
             site.dovecot.config.append(dovecot or "")
             if mode == "auto" and shadow:

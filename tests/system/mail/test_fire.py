@@ -12,12 +12,12 @@ from datetime import datetime
 import pytest
 
 from lib import builds
+from lib.cluster import DEFAULT_TIMERS, FIVE_NODES
 from lib.lab import Process
 from lib.wait import eventually
 
 USERS = [f"u{n}@beijing.test" for n in range(4)]
 BO = "bo@shanghai.test"
-DEFAULT_TIMERS = {"raft.heartbeat": "50ms", "raft.election_timeout": "500ms"}
 
 
 def start_writer(cluster, rate):
@@ -60,7 +60,7 @@ def test_a_burnt_site_costs_less_than_a_second(sites, beijing, shanghai, cluster
         return cluster.ask("report lost-site beijing")
 
     beijing.postfix.settings["transport_maps"] = "inline:{closed.test=smtp:[127.0.0.1]:1}"
-    sites.start(*USERS, BO, format="maildir", postfix=True,
+    sites.start(*USERS, BO, format="maildir", postfix=True, nodes=FIVE_NODES,
                 settings=DEFAULT_TIMERS if full else None)
     eventually(lambda: cluster.ctl(f"queue assign {beijing.feed.name} mail-beijing"))
     for user in USERS:

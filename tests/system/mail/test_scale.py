@@ -109,6 +109,7 @@ def one_round(cluster, store, messages, full):
     shutil.rmtree(cluster.dir, ignore_errors=True)
     for cache in store.homes.glob("*/Maildir/**/dovecot.index.cache"):
         cache.unlink()  # as in a store whose mail was never read by IMAP
+    cluster.lab.node_settings = {}
     cluster.create(**THREE_SITES, settings=DEFAULT_TIMERS if full else None)
     nodes, sz1 = list(cluster.nodes.values()), cluster.nodes["sz1"]
     with (sz1.dir / "mailquorumd.conf").open("a") as config:  # so that they can be counted

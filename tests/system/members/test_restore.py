@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from lib.cluster import ROLES, SHARDS, Node
+from lib.cluster import FIVE_NODES, ROLES, SHARDS, Node
 from lib.dovecot import versions
 from lib.lab import run
 from lib.wait import eventually
@@ -21,7 +21,7 @@ NEW_NODES = {"b9": "beijing", "s9": "shanghai", "w9": "witness"}
 def test_a_restored_cluster_has_the_same_records(sites, members, cluster, lab):
     for site in sites:  # the version of Dovecot plays no part here
         site.dovecot.version = versions()[0]
-    sites.start(*USERS)
+    sites.start(*USERS, nodes=FIVE_NODES)
     mail_is_copied(sites, total=3)
 
     # A user who moves to the shard of the other site keeps the home.

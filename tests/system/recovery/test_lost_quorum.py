@@ -25,7 +25,7 @@ def test_the_survivor_serves_all_users_and_the_old_majority_changes_nothing(site
     lost, left = sorted(sites, key=lambda site: site.name != burns)
     anna, li = (ledger.client(f"{name}@{site.name}.test")
                 for name, site in (("anna", lost), ("li", left)))
-    sites.start(anna.user, li.user, nodes=FIVE_NODES if full else THREE_NODES, delay_ms=15,
+    sites.start(anna.user, li.user, delay_ms=15,
                 feed={"feed.lease_ttl": "2s"})
     survivor, witness = cluster.nodes_at(left.name)[0], cluster.nodes["wit1"]
     anna.gets_mail_by_lmtp(at=lost, count=200 if full else 20)
