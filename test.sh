@@ -70,8 +70,8 @@ run_ctest() {
     grep -vE '^ *[0-9]+/[0-9]+ Test.*Passed|^ *Start |sec\*proc|^$' "$log.log" | tail -n 200
 }
 
-# Most system tests wait for timers, so up to three of them share a core (tests/system/conftest.py).
-presets=(gcc asan) labels=(unit house lint) options=(-n $((3 * $(nproc)))) paths=()
+# Most system tests wait for timers, so up to four of them share a core (tests/system/conftest.py).
+presets=(gcc asan) labels=(unit house lint) options=(-n $((4 * $(nproc)))) paths=()
 case ${1:-} in
     list) list; exit ;;
     quick)

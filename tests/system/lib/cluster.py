@@ -28,7 +28,6 @@ preference = beijing shanghai
 """
 # Tests share two busy processors. Fewer heartbeats cost less, and cause fewer elections.
 SETTINGS = {"raft.heartbeat": "150ms", "raft.election_timeout": "1s"}
-DEFAULT_TIMERS = {"raft.heartbeat": "50ms", "raft.election_timeout": "500ms"}
 ALL_MAIL_IS_TWICE = r"(\d+ users? (is|are) served, and )?all recorded mail exists at two sites"
 OF_A_STALL = {"NO_QUORUM", "QUORUM_LOST", "QUORUM_MARGIN", "NO_LEADER", "UNCONFIRMED", "SITE_DOWN"}
 EXIT_YELLOW, EXIT_RED, EXIT_NO_QUORUM = 10, 11, 12
@@ -228,11 +227,6 @@ class Cluster:
             for line in ("status -o wide", "copy status"):
                 done = self.ctl(line, code=None)
                 print(f"---- clusterctl {line}\n{done.stdout}{done.stderr}")
-
-    def leader_of(self, shard):
-        return eventually(lambda: [self.nodes[each["leader"]]
-                                   for each in self.ask("shards")["shards"]
-                                   if each["name"] == shard and each["leader"]])[0]
 
     def severity(self):
         return self.answer("status")["severity"]

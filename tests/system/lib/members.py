@@ -5,8 +5,9 @@ step here tries again.
 """
 import shutil
 
-from lib.cluster import DEFAULT_TIMERS, FIVE_NODES, SETTINGS, SHARDS, Node, ini
+from lib.cluster import FIVE_NODES, SETTINGS, SHARDS, Node, ini
 from lib.load import Load
+from lib.replicas import DEFAULT_TIMERS
 from lib.wait import TIMEOUT_SECONDS, eventually
 
 THREE_SITES = {"bj1": "beijing", "sh1": "shanghai", "sz1": "shenzhen"}

@@ -10,9 +10,10 @@ from statistics import median
 
 import pytest
 
-from lib.cluster import DEFAULT_TIMERS, ini
+from lib.cluster import ini
 from lib.lab import Process
 from lib.reporting import assign
+from lib.replicas import DEFAULT_TIMERS, leader_of
 from lib.wait import eventually
 
 
@@ -25,10 +26,10 @@ def longest_gap_ms(cluster, frozen=False):
                  "--cert", keys / "operator.crt", "--key", keys / "operator.key",
                  "--user", "anna", "--rate", 1000)
     time.sleep(1.5)  # the writer measures only between two answers
-    old = cluster.leader_of("mail-beijing")
+    old = leader_of(cluster, "mail-beijing")
     lose, bring_back = (old.freeze, old.thaw) if frozen else (old.kill, old.start)
     lose()
-    eventually(lambda: cluster.leader_of("mail-beijing") is not old)
+    eventually(lambda: leader_of(cluster, "mail-beijing") is not old)
     time.sleep(1)
     bring_back()
     assert writer.stop() == 0

@@ -12,8 +12,9 @@ from datetime import datetime
 import pytest
 
 from lib import builds
-from lib.cluster import DEFAULT_TIMERS, FIVE_NODES
+from lib.cluster import FIVE_NODES
 from lib.lab import Process
+from lib.replicas import DEFAULT_TIMERS
 from lib.wait import eventually
 
 USERS = [f"u{n}@beijing.test" for n in range(4)]

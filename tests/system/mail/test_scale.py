@@ -14,12 +14,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from lib.cluster import DEFAULT_TIMERS, ini
+from lib.cluster import ini
 from lib.dovecot import OWNER
 from lib.lab import Process, run
 from lib.measure import processor_ms
 from lib.reporting import (THREE_SITES, Reporter, Store, assign, descendants, numbers, proc,
                            wait_until_recorded)
+from lib.replicas import DEFAULT_TIMERS
 from lib.wait import eventually
 
 BOXES_A_USER, SECONDS_MAX, MEMORY_KIB_MAX, SEGMENT_MIB = 10, 1800, 65536, 4

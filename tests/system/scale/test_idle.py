@@ -6,7 +6,8 @@ from statistics import median
 
 import pytest
 
-from lib.cluster import DEFAULT_TIMERS, FIVE_NODES
+from lib.cluster import FIVE_NODES
+from lib.replicas import DEFAULT_TIMERS, leader_of
 from lib.wait import eventually
 
 SHARD = "mail-beijing"
@@ -47,7 +48,7 @@ def test_idle_nodes_are_quiet_also_on_new_connections(cluster):
     cluster.start()
     eventually(lambda: kb_a_second(cluster) <= KB_A_SECOND_MAX)
 
-    leader = cluster.leader_of(SHARD)
+    leader = leader_of(cluster, SHARD)
     leader.kill()
     leader.start()
     cluster.wait_until_whole()

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from lib.cluster import DEFAULT_TIMERS
 from lib.holder import NO_POSTFIX, NO_USERS, Holder, addresses, start_one_shard
+from lib.replicas import DEFAULT_TIMERS
 from lib.wait import eventually
 
 GAP_MS_MAX = 2000  # without an answer on an open connection
