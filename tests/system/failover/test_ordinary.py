@@ -1,5 +1,6 @@
-"""A fire and a failback on the ordinary site. Each recipient ends in the right place, once.
+"""A fire and a failback on the ordinary site. Each recipient ends in the right place.
 
+It arrives once, except for the doubles that the trait `handed_on_once` would refuse.
 The seed draws the traits, and the full size has all that work (lib/ordinary/traits.py).
 MQ_TRAITS="leaver -milter" switches some on or off.
 """

@@ -11,19 +11,26 @@ from collections import defaultdict
 from pathlib import Path
 
 RESERVED_PORTS = Path("/proc/sys/net/ipv4/ip_local_reserved_ports")
-SOCKET = re.compile(r"^(?:\S+ +){3}([\d.]+):(\d+) .*?pid=(\d+)", re.MULTILINE)
-TABLE = """add table ip burnt-{machine}
-add set ip burnt-{machine} ends {{ type ipv4_addr . inet_service; }}
-add set ip burnt-{machine} addresses {{ type ipv4_addr; }}
-add chain ip burnt-{machine} input {{ type filter hook input priority 0; }}
-add rule ip burnt-{machine} input ip saddr . tcp sport @ends drop
-add rule ip burnt-{machine} input ip daddr . tcp dport @ends drop
-add rule ip burnt-{machine} input ip saddr @addresses drop
-add rule ip burnt-{machine} input ip daddr @addresses drop
+SOCKET = re.compile(r"^(\S+) +\d+ +\d+ +([\d.]+):(\d+) +([\d.]+):(\S+) .*?pid=(\d+)", re.MULTILINE)
+TABLE = """table ip burnt-{machine} {{
+  set hosts {{ type ipv4_addr; }}
+  set ports {{ type ipv4_addr . inet_service; }}
+  set connections {{ type ipv4_addr . inet_service . ipv4_addr . inet_service; }}
+  chain input {{
+    type filter hook input priority 0
+    ip saddr @hosts drop
+    ip daddr @hosts drop
+    ip saddr . tcp sport @ports drop
+    ip daddr . tcp dport @ports drop
+    ip saddr . tcp sport . ip daddr . tcp dport @connections drop
+    ip daddr . tcp dport . ip saddr . tcp sport @connections drop
+  }}
+}}
 """
-
-End = tuple[str, int]  # an address and a TCP port
-ALL_PORTS = 0
+# An end is (address,), (address, port), or that and the address and port of the peer. A connection
+# needs all four, because Linux gives one local port to several connections.
+End = tuple
+SETS = {1: "hosts", 2: "ports", 4: "connections"}
 
 
 class Fire:
@@ -35,10 +42,9 @@ class Fire:
     def cut_off(self, machine: str, ends: set[End]) -> None:
         self._burnt.setdefault(machine, set()).update(ends)
         self._reserve_ports()
-        elements = [f"addresses {{ {host} }}" if port == ALL_PORTS else
-                    f"ends {{ {host} . {port} }}" for host, port in ends]
-        _nft(TABLE.format(machine=machine)
-             + "".join(f"add element ip burnt-{machine} {each}\n" for each in elements))
+        _nft(TABLE.format(machine=machine) + "".join(
+            f"add element ip burnt-{machine} {SETS[len(end)]} {{ {' . '.join(map(str, end))} }}\n"
+            for end in ends))
 
     def connect(self, machine: str) -> None:
         if self._burnt.pop(machine, None) is not None:
@@ -51,23 +57,25 @@ class Fire:
 
     def _reserve_ports(self) -> None:
         """Otherwise the kernel could give a dropped port to a connection of a living machine."""
-        ports = {port for ends in self._burnt.values() for _, port in ends} - {ALL_PORTS}
+        ports = {end[1] for ends in self._burnt.values() for end in ends if len(end) > 1}
         RESERVED_PORTS.write_text(",".join(map(str, ports)) + "\n")
 
 
 def ends_by_process_group() -> dict[int, set[End]]:
-    """Returns the local end of each TCP socket."""
+    """Returns the end of each TCP socket."""
     found = defaultdict(set)
-    for host, port, pid in SOCKET.findall(subprocess.check_output(["ss", "-4tanpH"], text=True)):
+    listing = subprocess.check_output(["ss", "-4tanpH"], text=True)
+    for state, host, port, peer, peer_port, pid in SOCKET.findall(listing):
+        end = (host.replace("0.0.0.0", "127.0.0.1"), int(port))
         with contextlib.suppress(ProcessLookupError):
-            found[os.getpgid(int(pid))].add((host.replace("0.0.0.0", "127.0.0.1"), int(port)))
+            found[os.getpgid(int(pid))].add(end if state == "LISTEN" else (*end, peer, peer_port))
     return found
 
 
 def forget(ends: set[End]) -> None:
     """The kernel keeps the sockets of a killed process. They would send their FIN after a boot."""
-    if ends:
-        sources = " or ".join(f"src {host}:{port}" for host, port in ends)
+    sources = " or ".join("( src {}:{} and dst {}:{} )".format(*end) for end in ends if end[2:])
+    if sources:
         subprocess.run(["ss", "-4tK", "-F", "-"], input=sources, text=True, check=True,
                        capture_output=True)
 

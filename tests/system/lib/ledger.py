@@ -28,7 +28,7 @@ from email.utils import formatdate
 
 from lib.clients import Imap, Lmtp, Pop3, Smtp
 from lib.dovecot import PASSWORD
-from lib.places import Mailbox
+from lib.places import Mailbox, Pipe
 from lib.wait import DEADLINE_SECONDS, PAUSE_SECONDS_MAX
 
 MESSAGE_ID = re.compile(rb"Message-ID: <(\d+@ledger\.test)>")
@@ -43,6 +43,8 @@ class Ledger:
         self._clients = {}
         self._serials = itertools.count(1)
         self._digests = {}
+        self.foreign_hosts = []  # each Outside adds itself
+        self._sent = set()  # the ids of sending()
         self._owed = set()  # (place, id) after a 250
         self._allowed = {}  # for each attempt: how often (place, id) may exist
 
@@ -107,6 +109,7 @@ class Ledger:
     def sending(self, address, places, size=1000, times_max=1):
         """Gives a new text. If the block ends without an error, each place must get it."""
         id, text = self.compose(address, size)
+        self._sent.add(id)
         self._allowed |= {(place, id): times_max for place in places}
         yield text
         self._owed |= {(place, id) for place in places}
@@ -120,20 +123,28 @@ class Ledger:
         return _named(set(self._owed) - set(self._arrivals(at)))
 
     def surplus(self, at):
-        """Returns (place, id) of mail of sending() that a place has too often, or must not have."""
-        ours = {id for _, id in set(self._allowed)}
+        """Returns (place, id) of mail of sending() that is too often in a place, or in a wrong one.
+
+        A damaged copy counts, and so does a bounce that quotes the message.
+        """
         return _named(key for key, n in self._arrivals(at).items()
-                      if key[1] in ours and n > self._allowed.get(key, 0))
+                      if key[1] in self._sent and n > self._allowed.get(key, 0))
 
     def _arrivals(self, at):
         places = {place for place, _ in set(self._allowed)}
-        found = Counter((place, self.identify(text)) for place in places
-                        if not isinstance(place, Mailbox) for text in place.texts())
+        texts = [each for host in self.foreign_hosts for each in host.deliveries()]
+        texts += [(place, text) for place in places if isinstance(place, Pipe)
+                  for text in place.texts()]
+        found = Counter((place if self.identify(text) else f"{place} (changed)", match[1].decode())
+                        for place, text in texts if (match := MESSAGE_ID.search(text)))
         for client in list(self._clients.values()):
             for folder, ids in client.reads_by_folder(at).items():
                 place = Mailbox(client, folder)
-                if place in places or not (REJOIN in folder or folder.startswith(OF_OTHERS)):
-                    found.update((place, id) for id in ids)
+                if place in places or not folder.startswith(OF_OTHERS):
+                    found.update((place, id) for id in ids
+                                 if REJOIN not in folder or id not in client.accepted)
+            found.update((f"{Mailbox(client, folder)} (changed)", id)
+                         for folder, id in set(client.damaged))
         return found
 
     def _judge(self, find):
@@ -167,6 +178,7 @@ class Client:
         self.accepted = set()
         self.deleting = set()  # the client has asked for the deletion
         self.deleted = set()  # the server has confirmed it
+        self.damaged = set()  # (folder, id) of each changed text that the client has read
         self.numbers = set()  # (folder, (UIDVALIDITY, UID), id), or ("POP3", UIDL, id)
 
     def gets_mail(self, at, count=1, size=1000):
@@ -262,6 +274,8 @@ class Client:
                 uid = re.search(r"UID (\d+)", part[0].decode())[1]
                 self.numbers.add((folder, (uidvalidity, int(uid)), id))
                 found.append((id, uid))
+            elif isinstance(part, tuple) and (match := MESSAGE_ID.search(part[1])):
+                self.damaged.add((folder, match[1].decode()))
         return found
 
     def pops(self, at, delete=False):

@@ -19,8 +19,7 @@ class Foreign:
     address: str
 
     def texts(self) -> list[bytes]:
-        return [each.text for each in list(self.outside.arrivals) for line in each.rcpts
-                if f"TO:<{self.address}>" in line]
+        return [text for place, text in self.outside.deliveries() if place == self]
 
     def __str__(self) -> str:
         return f"foreign {self.address}"

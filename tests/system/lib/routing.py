@@ -8,7 +8,6 @@ import smtplib
 import time
 
 from lib.dovecot import PASSWORD
-from lib.fire import ALL_PORTS
 from lib.lab import run
 from lib.wait import TIMEOUT_SECONDS
 
@@ -23,7 +22,7 @@ def prepare(sites, feed_settings):
     for site in sites:
         dovecot, address = site.dovecot, site.address
         dovecot.address, dovecot.lmtp_port = address, 24
-        dovecot.lab.doors[dovecot.machine].add((address, ALL_PORTS))
+        dovecot.lab.doors[dovecot.machine].add((address,))
         site.imap_port, site.pop3_port = dovecot.imap_port, dovecot.pop3_port = 143, 110
         issue(dovecot.dir / "tls", f"mx.{site.name}.test", by=directory / "mail-ca")
         dovecot.config.insert(0, _with_tls)

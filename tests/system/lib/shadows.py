@@ -4,6 +4,7 @@ Mail for REMOTE goes out at once. Mail for LATER gets a 451 until outside.opens(
 """
 import contextlib
 import random
+import re
 import smtplib
 import socketserver
 import threading
@@ -11,6 +12,7 @@ import time
 from collections import Counter, namedtuple
 
 from lib.clients import Smtp
+from lib.places import Foreign
 from lib.routing import with_many_logins
 from lib.wait import eventually
 
@@ -26,6 +28,7 @@ class Outside(socketserver.ThreadingTCPServer):
     def __init__(self, lab, ledger):
         super().__init__(("127.0.0.1", lab.port()), _Session)
         self.ledger, self.accepted, self.arrivals, self.is_open = ledger, set(), [], False
+        ledger.foreign_hosts.append(self)
         threading.Thread(target=self.serve_forever, daemon=True).start()
         lab.cleanups += [self.shutdown, self.server_close]
 
@@ -41,6 +44,11 @@ class Outside(socketserver.ThreadingTCPServer):
                 self.accepted.add(id)
                 ids.append(id)
         return ids
+
+    def deliveries(self):
+        """Returns (place, text) for each recipient of each arrival."""
+        return [(Foreign(self, re.search("<(.*?)>", line)[1]), each.text)
+                for each in list(self.arrivals) for line in each.rcpts]
 
     def counts(self):
         return Counter(self.ledger.identify(each.text) for each in list(self.arrivals))
@@ -60,18 +68,19 @@ class _Session(socketserver.StreamRequestHandler):
         mail, rcpts, answer = "", [], "220 outside.test"
         while self.wfile.write(f"{answer}\r\n".encode()) and (line := self.rfile.readline()):
             line, answer = line.decode().strip(), "250 ok"
-            if line.startswith("EHLO"):
+            verb = line[:4].upper()
+            if verb == "EHLO":
                 answer = "250-outside.test\r\n250-DSN\r\n250-8BITMIME\r\n250 SMTPUTF8"
-            elif line.startswith("MAIL"):
+            elif verb == "MAIL":
                 mail, rcpts = line, []
-            elif line.startswith("RCPT") and "@later.test" in line and not self.server.is_open:
+            elif verb == "RCPT" and "@later.test" in line and not self.server.is_open:
                 answer = "451 later"
-            elif line.startswith("RCPT"):
+            elif verb == "RCPT":
                 rcpts.append(line)
-            elif line == "DATA":
+            elif verb == "DATA":
                 self.wfile.write(b"354 go on\r\n")
                 self.server.arrivals.append(Arrival(time.time(), mail, rcpts, self.read_text()))
-            elif line == "QUIT":
+            elif verb == "QUIT":
                 answer = "221 bye"
 
     def read_text(self):

@@ -3,10 +3,12 @@
 The test builds that commit, follows docs/upgrade.md, restores the old backup, and burns a site.
 """
 import contextlib
+import itertools
 import re
 import shutil
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -117,22 +119,26 @@ def test_a_site_of_the_first_release_keeps_all_it_has(old_build, ordinary, sites
 
 @contextlib.contextmanager
 def mail_flows(ordinary):
-    """A sender who gets a 451 gives up, and the ledger then expects nothing."""
+    """A sender who gets a 451 gives up. At the end each site must have taken a whole round."""
     def send():
-        while True:
-            for site in ordinary.sites:
-                with contextlib.suppress(OSError):
-                    ordinary.mail_arrives(at=site)
-            if ends.wait(3):
+        for site in itertools.cycle(ordinary.sites):
+            began = time.monotonic()
+            with contextlib.suppress(OSError):
+                ordinary.mail_arrives(at=site)
+                last_round[site] = began
+            if ends.wait(1.5):
                 return
 
-    ends, thread = threading.Event(), threading.Thread(target=send)
-    thread.start()
-    try:
-        yield
-    finally:
-        ends.set()
-        thread.join()
+    ends, last_round = threading.Event(), dict.fromkeys(ordinary.sites, 0)
+    with ThreadPoolExecutor(1) as pool:
+        sender = pool.submit(send)
+        try:
+            yield
+            done = time.monotonic()
+            eventually(lambda: sender.done() or min(last_round.values()) > done)
+        finally:
+            ends.set()
+    sender.result()
 
 
 def upgrade_mail_host(site, link, install):

@@ -36,7 +36,7 @@ class Ordinary:
         self.tickets = Pipe(self.lab.dir / "tickets")
         self.traits: set[str] = set()
         self.users: list[str] = []
-        self._has_failed_over = False
+        self._survivor: Site | None = None
         self._senders = (f"friend{n}@ledger.test" for n in itertools.count())
         self._owed_answers: set[str] = set()  # the senders who must learn of the vacation
 
@@ -112,10 +112,11 @@ class Ordinary:
             if "handed_on_once" in self.traits:
                 return 1
             is_local = address in (self._local("root", at), self._local("support", at))
-            return (1 + (during_failover and "content_filter" in self.traits)
-                    + (self._has_failed_over and is_local))
+            if during_failover:
+                return 1 + is_local + ("content_filter" in self.traits)
+            return 1 + (is_local and self._survivor not in (None, at))
 
-        self._has_failed_over |= during_failover
+        self._survivor = at if during_failover else self._survivor
         for address, places in self.routes(at).items():
             self.sends(address, places, at, times_max=times_max(address))
         if "vacation" in self.traits:
