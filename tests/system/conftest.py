@@ -50,6 +50,8 @@ def pytest_configure(config):
     os.environ.setdefault("MQ_PATIENCE", "1" if config.getoption("full") else "3")
     os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
     os.environ["LC_ALL"] = "C"
+    if not (os.environ.get("MQ_TURN") or "0").isdigit():
+        raise pytest.UsageError(f"MQ_TURN must be a number, such as 0 to {TURNS - 1}.")
     LOGS.mkdir(parents=True, exist_ok=True)
     if hasattr(config, "workerinput"):
         os.setsid()  # a share of the processors of its own, as each server has (docs/testing.md)
@@ -157,7 +159,9 @@ def pytest_terminal_summary(terminalreporter, exitstatus):
     if has_dovecot_24():
         terminalreporter.line("No test of Dovecot 2.3 has run here. Run them on Debian 12.")
     if exitstatus == pytest.ExitCode.TESTS_FAILED:
-        terminalreporter.line(f"MQ_SEED={os.environ['MQ_SEED']} repeats the choices of this run.")
+        choices = (f"{key}={os.environ[key]}" for key in ("MQ_SEED", "MQ_TURN", "MQ_TRAITS")
+                   if key in os.environ)
+        terminalreporter.line(f"{' '.join(choices)} repeats the choices of this run.")
 
 
 # ---- what a test gets ----------------------------------------------------------------------------

@@ -48,12 +48,14 @@ def timed(request: pytest.FixtureRequest, worker_cgroup: Path | None) -> Iterato
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    if not hasattr(config, "workerinput"):
+    if not hasattr(config, "workerinput") and not config.option.collectonly:
         FILE.parent.mkdir(parents=True, exist_ok=True)
         FILE.write_text("processor_s\twaiting_s\ttest\n")
 
 
 def pytest_terminal_summary(terminalreporter) -> None:
+    if terminalreporter.config.option.collectonly:
+        return
     rows = sorted(((float(used), float(waited), test) for used, waited, test in
                    (line.split("\t") for line in FILE.read_text().splitlines()[1:])), reverse=True)
     if len(rows) > 1:

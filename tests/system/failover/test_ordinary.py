@@ -24,8 +24,9 @@ def test_each_recipient_gets_its_mail(ordinary, sites, beijing, shanghai, cluste
         eventually(lambda: ledger.missing(at) + ledger.lost(at), equals=[])
         eventually(ordinary.wrong_answers, equals={})
         eventually(at.postfix.queue, equals=[])  # a second copy may still wait there
-        wrong = ledger.surplus(at) + ordinary.unmarked() + ledger.reused_numbers()
-        assert not wrong, f"Twice, misplaced, unmarked, or under a used UID: {wrong}"
+        assert not (surplus := ledger.surplus(at)), f"Twice or misplaced: {surplus}"
+        assert ordinary.unmarked() == []
+        assert ledger.reused_numbers() == []
 
     def all_is_copied():
         sites.wait_until_equal(*ordinary.users)

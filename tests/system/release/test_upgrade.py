@@ -76,12 +76,14 @@ def test_a_site_of_the_first_release_keeps_all_it_has(old_build, ordinary, sites
     eventually(lambda: cluster.ctl(f"snapshot save {backup}"))
     eventually(lambda: cluster.severity() in ("ok", "blue"))
 
-    for node in lab.random.sample(list(cluster.nodes.values()), len(cluster.nodes)):
-        with step(f"The node {node.name} is upgraded."):
-            install(node.machine, lab.build)
-            assert node.stop() == 0
-            node.start()
-            cluster.wait_until_whole()
+    nodes = lab.random.sample(list(cluster.nodes.values()), len(cluster.nodes))
+    for node in nodes:
+        with step(f"The node {node.name} is upgraded. The first one also goes back once."):
+            for build in [lab.build, old_build] * (node is nodes[0]) + [lab.build]:
+                install(node.machine, build)
+                assert node.stop() == 0
+                node.start()
+                cluster.wait_until_whole()
     with step("The operator is upgraded, and raises the feature level if status says so."):
         install("admin", lab.build)
         for line in re.findall(r"config set cluster\.feature_level \d+", cluster.details())[:1]:
@@ -142,9 +144,11 @@ def mail_flows(ordinary):
 
 
 def upgrade_mail_host(site, link, install):
-    """The feed starts without its partner, which could replace what the feed fails to read."""
+    """The package restarts feed and guard. Then the operator configures, and restarts the feed.
+
+    The new feed starts without its partner, which could replace what the feed fails to read.
+    """
     install()
-    site.feed.configure("--yes")
     for program in (site.feed, site.guard):
         assert program.stop() == 0
     link.cut("mail-*")
@@ -161,6 +165,9 @@ def upgrade_mail_host(site, link, install):
             if feed["age_seconds"] < time.monotonic() - started - 1])
         assert said[0]["shadows"]["of_partner"] >= WAITING
     link.heal()
+    site.feed.configure("--yes")
+    assert site.feed.stop() == 0
+    site.feed.start()
 
 
 def restore(cluster, sites, backup):

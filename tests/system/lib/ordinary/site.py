@@ -147,6 +147,8 @@ class Ordinary:
                     Imap(at.address, at.imap_port) as imap:
                 imap.login(f"{BORIS}*{MASTER}", MASTER_PASSWORD)
                 assert imap.append("INBOX", None, None, text)[0] == "OK"
+            assert self.ledger.identify(text) in self.ledger.client(BORIS).reads(at), \
+                "The master user has not written at the home of the mailbox."
         refused = {"quota": FULL, "disabled_account": DISABLED, "leaver": LEAVER}
         for address in ("nobody@beijing.test",
                         *(user for trait, user in refused.items() if trait in self.traits)):

@@ -23,13 +23,13 @@ WORKING = {
 }
 # These show a fault of the product. Each is off unless it is named. A mended one moves up.
 FAILING = {
-    "leaver": "an account is disabled while Mailquorum runs",
-    "vacation_memory": "a sender writes again, and must get no second answer",
-    "guest_of_other_site": "the guest of the shared folder lives at the other site",
-    "unnamed_public_folder": "[copy] namespaces is at its default",
-    "plain_master_user": "the passdb of the master user has no result_success",
-    "host_names": "mail for /etc/aliases has the name of its host as its domain",
-    "handed_on_once": "around a failover, mail through the filter or /etc/aliases arrives once",
+    "leaver": "an account is disabled while Mailquorum runs: the failover never ends",
+    "vacation_memory": "a sender writes again after a move: Sieve answers a second time",
+    "guest_of_other_site": "the guest of the shared folder lives there: a UID names two messages",
+    "unnamed_public_folder": "[copy] namespaces is at its default: the folder has no copy",
+    "plain_master_user": "its passdb has no result_success: the master user writes into the copy",
+    "host_names": "mail for /etc/aliases has its host's name as domain: the survivor sends it back",
+    "handed_on_once": "the ledger allows no double: a failover repeats the filter and /etc/aliases",
 }
 NEEDS = {"disabled_account": "sql", "leaver": "sql", "vacation_memory": "vacation",
          "guest_of_other_site": "shared_folder", "unnamed_public_folder": "public_folder",
@@ -49,13 +49,14 @@ def draw(random: Random, switches: dict[str, bool], full: bool) -> set[str]:
 
     The full size has all traits that work.
     """
-    named = {word.removeprefix("-"): not word.startswith("-")
-             for word in os.environ.get("MQ_TRAITS", "").replace(",", " ").split()} | switches
-    unknown = named.keys() - WORKING.keys() - FAILING.keys()
-    assert not unknown, f"No trait is called {sorted(unknown)}. {__file__} names them."
+    words = os.environ.get("MQ_TRAITS", "").replace(",", " ").split()
+    named = {word.removeprefix("-"): not word.startswith("-") for word in words} | switches
+    for trait, is_on in named.items():
+        assert trait in WORKING | FAILING, f"No trait is called {trait}. {__file__} names them."
+        assert not {trait, f"-{trait}"} <= set(words), f"MQ_TRAITS switches {trait} on and off."
+        assert not is_on or named.get(NEEDS.get(trait), True), f"{trait} needs {NEEDS[trait]}."
     needed = {NEEDS[trait] for trait, is_on in named.items() if is_on and trait in NEEDS}
     off = {trait for trait, is_on in named.items() if not is_on}
-    assert not needed & off, f"Another trait needs {sorted(needed & off)}. See NEEDS in {__file__}."
     drawn = {trait for trait in WORKING if random.random() < SHARE_DRAWN or full}
     traits = (drawn | named.keys() | needed) - off
     return {trait for trait in traits if NEEDS.get(trait, trait) in traits}
