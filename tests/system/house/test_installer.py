@@ -14,7 +14,7 @@ from lib.wait import eventually
 pytestmark = [pytest.mark.container, pytest.mark.seconds(100)]
 POLICY = "/usr/sbin/policy-rc.d"
 OWN_POLICY = "#!/bin/sh\n# mine\nexit 0\n"
-SERVERS = "dovecot|master|exim4|anvil|slapd|haproxy"
+SERVERS = "dovecot|master|exim4|anvil|slapd|haproxy|opendkim"
 EXIT_OTHER_SERVER = 3
 
 
