@@ -74,8 +74,8 @@ def ends_by_process_group() -> dict[int, set[End]]:
 
 def forget(ends: set[End]) -> None:
     """The kernel keeps the sockets of a killed process. They would send their FIN after a boot."""
-    sources = " or ".join("( src {}:{} and dst {}:{} )".format(*end) for end in ends if end[2:])
-    if sources:
+    sources = " or\n".join("( src {}:{} and dst {}:{} )".format(*end) for end in ends if end[2:])
+    if sources:  # ss reads at most 1 KB of each line
         subprocess.run(["ss", "-4tK", "-F", "-"], input=sources, text=True, check=True,
                        capture_output=True)
 
