@@ -21,6 +21,7 @@ def replay(node, to=0):
 @pytest.mark.sanitized()
 @pytest.mark.seconds(30)
 def test_an_operator_skips_an_entry_that_stops_a_shard(cluster, lab):
+    lab.node_settings = {}  # mq-replay reads only segments of the default size
     # The nodes end before their first checkpoint, so mq-replay reads the whole log.
     cluster.create(THREE_SITES, {"raft.checkpoint_interval": "10m"}, shards=ONE_SHARD)
     nodes = cluster.nodes.values()
