@@ -21,7 +21,7 @@ WORKING = {
     "etc_aliases": "/etc/aliases leads to a user, to a foreign host and to a pipe",
     "cron": "each host sends mail to root with sendmail",
 }
-# These show a fault of the product. Each is off unless it is named. A mended one moves up.
+# These show a fault of the product. Each is off unless it is named. A fixed one moves up.
 FAILING = {
     "leaver": "an account is disabled while Mailquorum runs: the failover never ends",
     "vacation_memory": "a sender writes again after a move: Sieve answers a second time",
