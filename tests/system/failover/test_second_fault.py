@@ -15,7 +15,9 @@ pytestmark = pytest.mark.root
 def test_a_lost_host_that_is_no_copy_any_more_gets_the_moves(sites, beijing, shanghai, cluster,
                                                              link, ledger):
     """Anna has a folder that is too new for a copy. Carl and Dora have no copy at all."""
-    sites.start(ANNA, CARL, DORA, delay_ms=1, nodes=THREE_NODES, mode="auto")
+    # In a Maildir the feed's first probe folder makes an empty INBOX, which would then have a copy.
+    sites.start(ANNA, CARL, DORA, delay_ms=1, nodes=THREE_NODES, mode="auto",
+                format=cluster.lab.random.choice(("sdbox", "mdbox")))
     anna, carl = ledger.client(ANNA), ledger.client(CARL)
     anna.appends(at=beijing)
     sites.wait_until_read_back(ANNA)
