@@ -114,7 +114,7 @@ static int compare(const void *a, const void *b)
 
 static bool name_recipient(struct session *s, const struct queue_recipient *r)
 {
-    static const char *const events[] = {"NEVER", "SUCCESS", "DELAY", "FAILURE"};
+    static const char *const events[] = {"NEVER", "SUCCESS", "FAILURE", "DELAY"};
     char address[SHADOW_ADDRESS_SIZE];
     const char *before = " NOTIFY=";
     shadow_address(r->address, false, address);

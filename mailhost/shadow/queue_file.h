@@ -18,7 +18,7 @@
 struct queue_recipient {
     struct bytes address;
     struct bytes original; /* ORCPT (RFC 3461), not as xtext */
-    unsigned notify;       /* bits: NEVER, SUCCESS, DELAY, FAILURE */
+    unsigned notify;       /* bits: NEVER, SUCCESS, FAILURE, DELAY */
     bool marked;           /* Postfix has marked it as done */
 };
 

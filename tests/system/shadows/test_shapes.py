@@ -91,9 +91,9 @@ def test_each_replay_equals_its_original(sites, beijing, shanghai, cluster, lab,
     (beijing.dovecot.home(ANNA) / ".dovecot.sieve").write_text(SIEVE)
     port, many = beijing.smtp_port, [f"r{n}@remote.test" for n in range(5000 if full else 300)]
     send(port, "alias", to=["self@remote.test"])
-    send(port, "dsn", mail="RET=HDRS ENVID=a+2Bb",
-         rcpt="NOTIFY=DELAY,FAILURE ORCPT=rfc822;o@x.test")
-    send(port, "utf8", to=["李@remote.test"], mail="SMTPUTF8 BODY=8BITMIME", body="雪\r\n".encode())
+    send(port, "dsn", mail="RET=HDRS ENVID=a+2Bb", rcpt="NOTIFY=FAILURE ORCPT=rfc822;o@x.test")
+    send(port, "utf8", to=["李@remote.test"], mail="SMTPUTF8 BODY=8BITMIME", rcpt="NOTIFY=DELAY",
+         body="雪\r\n".encode())
     send(port, "quoted", to=['"a b"@remote.test'], sender="")
     send(port, "bdat", bdat=True, body=b".\r\n" + b"long " * 150 + b"\r\n")
     send(port, "large", body=lab.random.randbytes((25 if full else 1) << 20).hex("\n", 36)
@@ -132,7 +132,8 @@ def test_each_replay_equals_its_original(sites, beijing, shanghai, cluster, lab,
     assert to("utf8") == ["李@remote.test"] and "SMTPUTF8" in got["utf8"].mail
     assert to("quoted") == ['"a b"@remote.test'] and "FROM:<>" in got["quoted"].mail
     assert {"RET=HDRS", "ENVID=a+2Bb"} <= set(got["dsn"].mail.split())
-    assert {"NOTIFY=FAILURE,DELAY", "ORCPT=rfc822;o@x.test"} <= set(got["dsn"].rcpts[0].split())
+    assert {"NOTIFY=FAILURE", "ORCPT=rfc822;o@x.test"} <= set(got["dsn"].rcpts[0].split())
+    assert "NOTIFY=DELAY" in got["utf8"].rcpts[0].split()
     assert b"X-Scanned: by rspamd" in got["milter"].text and "<srs@" in got["milter"].mail
     assert b"by filter.test" in got["filter"].text
 
