@@ -143,6 +143,13 @@ void capture_message(struct capture *c, struct shadow *x)
 
 /* ---- the log ---- */
 
+/* A pipe or local(8) also logs "sent", for mail that may go anywhere. */
+static bool dovecot_has_saved(const struct maillog_event *e)
+{
+    const char *last = strrchr(e->reply, ' ');
+    return last != NULL && strcmp(last, " Saved") == 0;
+}
+
 static enum outcome outcome_of(const struct maillog_event *e, const struct shadow *successor)
 {
     if (e->kind == MAILLOG_DEFERRED || e->kind == MAILLOG_BOUNCED) {
@@ -152,7 +159,9 @@ static enum outcome outcome_of(const struct maillog_event *e, const struct shado
         bool safe = successor != NULL && (successor->flags & SHADOW_MIRRORED) != 0;
         return safe ? OUTCOME_SENT : OUTCOME_MARKED;
     }
-    return e->by_smtp || e->kind == MAILLOG_DISCARDED ? OUTCOME_SENT : OUTCOME_STORED;
+    return e->by_smtp || e->kind == MAILLOG_DISCARDED ? OUTCOME_SENT
+           : dovecot_has_saved(e)                     ? OUTCOME_STORED
+                                                      : OUTCOME_MARKED;
 }
 
 /* An event gets the time at which it is read. That is never too early, and needs no time zone. */
@@ -171,6 +180,10 @@ static bool on_event(struct queue_log *l, const struct maillog_event *e)
         shadow_address((struct bytes){(const uint8_t *)e->recipient, strlen(e->recipient)}, true,
                        address);
         spool_note(s, x, address, outcome_of(e, next), x->seen_ms, next != NULL ? next->id : "");
+        /* The log does not say for whom. The recipient may have a note of its own mailbox, too. */
+        if (e->kind == MAILLOG_FORWARDED) {
+            spool_note(s, x, "", OUTCOME_MARKED, x->seen_ms, "");
+        }
         return true;
     }
     memcpy(x->successor, e->successor, sizeof(x->successor));

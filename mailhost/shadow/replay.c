@@ -64,13 +64,11 @@ static void learn_domains(struct replay *r, const struct shadow *x)
 
 /* ---- the plan ---- */
 
-static enum replay_step step_of(struct replay *r, const struct shadow *x, struct note *n)
+/* u: NULL if the address has no known user. loser: whose loss counts, as in struct spool_user. */
+static enum replay_step plan_for(struct replay *r, const struct shadow *x, const struct note *n,
+                                 const struct home_user *u, const char *loser)
 {
-    if (!n->in_file) {
-        return REPLAY_SKIP;
-    }
-    const struct home_user *u = n->user = n->user != NULL ? n->user : find_user(r, n->address);
-    const struct spool_user *loss = spool_user(r->spool, u != NULL ? u->name : "", false);
+    const struct spool_user *loss = spool_user(r->spool, loser, false);
     const struct shadow *next =
         x->state == SHADOW_REQUEUED ? spool_find(r->spool, x->side, x->successor) : NULL;
     bool restored = u != NULL && loss != NULL && loss->lost_ms != 0 && loss->generation == 0;
@@ -87,6 +85,22 @@ static enum replay_step step_of(struct replay *r, const struct shadow *x, struct
     return replay_plan(x, n, &f);
 }
 
+/* The log does not say which recipient has led to an address that the file lacks. So if the message
+ * may be missing there, each recipient that stayed on this host gets it again. */
+static enum replay_step step_of(struct replay *r, const struct shadow *x, struct note *n)
+{
+    if (!n->in_file) {
+        return REPLAY_SKIP;
+    }
+    const struct home_user *u = n->user = n->user != NULL ? n->user : find_user(r, n->address);
+    if (x->alias_lacks && n->outcome != OUTCOME_SENT && n->outcome <= OUTCOME_STORED &&
+        (n->outcome > OUTCOME_DEFERRED || !shadow_waits(x) || (x->flags & SHADOW_TAKEN) != 0)) {
+        return REPLAY_SEND;
+    }
+    enum replay_step step = plan_for(r, x, n, u, u != NULL ? u->name : "");
+    return step == REPLAY_SKIP && n->outcome == OUTCOME_MARKED ? plan_for(r, x, n, u, "") : step;
+}
+
 struct verdict {
     enum replay_step step; /* the highest one */
     bool important;
@@ -96,6 +110,10 @@ struct verdict {
 static struct verdict judge(struct replay *r, struct shadow *x)
 {
     struct verdict v = {REPLAY_SKIP, false, NULL};
+    x->alias_lacks = false;
+    for (const struct note *n = x->notes; n < x->notes + x->notes_n; n++) {
+        x->alias_lacks |= !n->in_file && plan_for(r, x, n, NULL, "") == REPLAY_SEND;
+    }
     for (uint32_t i = 0; i < x->notes_n; i++) {
         struct note *n = &x->notes[i];
         enum replay_step step = step_of(r, x, n);

@@ -32,13 +32,15 @@ enum outcome {
     OUTCOME_MARKED, /* as done in the file, or passed on without a shadow: it may be anywhere */
     OUTCOME_SENT,   /* to a foreign host, or on under an ID with a shadow */
     OUTCOME_BOUNCED,
-    OUTCOME_STORED,
+    OUTCOME_STORED, /* by Dovecot's LMTP */
     OUTCOME_FOUND, /* by a takeover, in the mailbox */
     OUTCOME_REPLAYED,
     OUTCOMES
 };
 
-struct note { /* of one recipient */
+/* Of one recipient. local(8) expands /etc/aliases and .forward at delivery, so the file may lack the
+ * address. The address "" stands for all to whom local(8) has forwarded under a new queue ID. */
+struct note {
     char *address;
     uint64_t at_ms;
     uint8_t outcome;
@@ -83,6 +85,7 @@ struct shadow {
     bool asks;     /* for mirror.h: its next note asks whether the partner has the file */
     /* For replay.h: */
     bool loaded, replays;
+    bool alias_lacks; /* an address that the file lacks may not have got the message */
     uint64_t judged; /* spool->version at which nothing was left to do */
 };
 

@@ -287,7 +287,8 @@ void spool_note(struct spool *s, struct shadow *x, const char *address, enum out
     static const enum trace_step steps[OUTCOMES] = {
         [OUTCOME_DEFERRED] = TRACE_DEFERRED, [OUTCOME_SENT] = TRACE_SENT,
         [OUTCOME_BOUNCED] = TRACE_HANDED,    [OUTCOME_STORED] = TRACE_DELIVERED,
-        [OUTCOME_FOUND] = TRACE_FOUND,       [OUTCOME_REPLAYED] = TRACE_REPLAYED};
+        [OUTCOME_FOUND] = TRACE_FOUND,       [OUTCOME_REPLAYED] = TRACE_REPLAYED,
+        [OUTCOME_MARKED] = TRACE_DELIVERED};
     struct note *n = raise_note(x, address, outcome, at_ms);
     if (n == NULL) {
         return;
@@ -296,7 +297,7 @@ void spool_note(struct spool *s, struct shadow *x, const char *address, enum out
     save_note(s, x, n);
     has_changed(s, x);
     bool passed_on = outcome <= OUTCOME_SENT && other[0] != '\0';
-    if (passed_on || steps[outcome] != 0) {
+    if (address[0] != '\0' && steps[outcome] != 0) {
         spool_trace(s, x, passed_on ? TRACE_HANDED : steps[outcome], address, other);
     }
 }
