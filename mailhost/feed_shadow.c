@@ -30,7 +30,7 @@ static bool takes_mail(struct replay *r, const struct home_user *u, bool restore
            (!restored || is_whole(roster_find(&f->roster, u->name)));
 }
 
-/* The other store must not lend what is about to be replayed, or was. */
+/* The other store must not lend what is about to be replayed, or has arrived by a replay. */
 static bool get_replayed(struct copier *c, const char *user, const struct buffer **out)
 {
     struct shadows *s = ((struct feed *)c->arg)->shadows;

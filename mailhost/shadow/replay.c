@@ -64,6 +64,11 @@ static void learn_domains(struct replay *r, const struct shadow *x)
 
 /* ---- the plan ---- */
 
+static bool searches(enum replay_step step)
+{
+    return step == REPLAY_LOOK || step == REPLAY_CHECK;
+}
+
 /* u: NULL if the address has no known user. loser: whose loss counts, as in struct spool_user. */
 static enum replay_step plan_for(struct replay *r, const struct shadow *x, const struct note *n,
                                  const struct home_user *u, const char *loser)
@@ -81,7 +86,8 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
                                           (u != NULL && !r->takes_mail(r, u, restored)),
                              .lost_ms = loss != NULL ? loss->lost_ms : 0,
                              .safe_ms = loss != NULL ? loss->safe_ms : 0,
-                             .left_ms = left ? u->home.changed_ms : 0};
+                             .left_ms = left ? u->home.changed_ms : 0,
+                             .now_ms = clock_wall_ms(&clock_system)};
     return replay_plan(x, n, &f);
 }
 
@@ -125,7 +131,7 @@ static struct verdict judge(struct replay *r, struct shadow *x)
             v.important |=
                 step >= REPLAY_SEND && feed_config_is_important(r->spool->config, u->name);
         }
-        v.user = step == REPLAY_LOOK ? n->user : v.user;
+        v.user = searches(step) && step >= v.step ? n->user : v.user;
         v.step = step > v.step ? step : v.step;
     }
     return v;
@@ -171,6 +177,7 @@ static void take_load(struct replay *r, struct shadow *x, const struct buffer *b
         s = n != NULL ? OK : STATUS_NO_MEMORY;
         if (n != NULL) {
             n->in_file = true;
+            n->checks_left = n->outcome == OUTCOME_REPLAYED ? REPLAY_CHECKS : 0; /* a restart */
         }
     }
     x->loaded = s == OK;
@@ -211,7 +218,9 @@ static void consider(struct replay *r, struct shadow *x)
     struct verdict v = judge(r, x);
     x->replays = v.step != REPLAY_SKIP;
     r->left += x->replays;
-    if (v.step >= REPLAY_SEND && now_ms(r) >= x->again_ms) {
+    if (v.step == REPLAY_CHECK) {
+        list_push_back(&r->checks, &x->due);
+    } else if (v.step >= REPLAY_SEND && now_ms(r) >= x->again_ms) {
         list_push_back(v.important ? &r->first : &r->rest, &x->due);
     } else if (v.step == REPLAY_SKIP && r->homes->watch.whole_ms >= r->ordered_ms) {
         if ((x->flags & SHADOW_TAKEN) != 0 && x->state < SHADOW_ENDED) {
@@ -345,13 +354,17 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
         bool has = whole && has_id(found, x->id);
         x->users--;
         for (struct note *n = x->notes; n < x->notes + x->notes_n && !r->canceled; n++) {
-            if (n->user != l->user || step_of(r, x, n) != REPLAY_LOOK) {
-                continue;
+            enum replay_step step = n->user == l->user ? step_of(r, x, n) : REPLAY_SKIP;
+            if (step == REPLAY_LOOK) {
+                n->looks = (uint8_t)(whole ? REPLAY_LOOKS : n->looks + 1u);
+            } else if (step == REPLAY_CHECK) {
+                n->checks_left = (uint8_t)(has ? 0 : n->checks_left - 1u);
             }
-            n->looks = (uint8_t)(whole ? REPLAY_LOOKS : n->looks + 1u);
-            if (has) {
+            if (has && step == REPLAY_LOOK) {
                 spool_note(r->spool, x, n->address, OUTCOME_FOUND, clock_wall_ms(&clock_system),
                            "");
+            } else if (has && step == REPLAY_CHECK) {
+                spool_replayed(r->spool, l->user->name, x->id);
             }
         }
     }
@@ -377,7 +390,7 @@ static void add_to_look(struct replay_looker *l, struct list *due, struct buffer
         char word[1 + QUEUE_ID_SIZE];
         bool wanted = false;
         for (struct note *n = x->notes; !wanted && n < x->notes + x->notes_n; n++) {
-            wanted = n->user == l->user && step_of(l->replay, x, n) == REPLAY_LOOK;
+            wanted = n->user == l->user && searches(step_of(l->replay, x, n));
         }
         if (wanted && l->shadows.size < LOOK_IDS_MAX * sizeof(struct shadow *) &&
             buffer_append(ids, word, (size_t)snprintf(word, sizeof(word), " %s", x->id)) == OK) {
@@ -416,6 +429,7 @@ static void begin_look(struct replay *r, const struct home_user *u)
     l->user = u;
     add_to_look(l, &r->first, &ids);
     add_to_look(l, &r->rest, &ids);
+    add_to_look(l, &r->checks, &ids);
     if (buffer_append(&ids, "", 1) != OK ||
         dsync_start(&l->dsync, DSYNC_RECEIVED, u->name, NULL, (const char *)ids.data) != OK) {
         end_look(l, false, (struct bytes){0});
@@ -438,11 +452,9 @@ static void on_injected(uv_work_t *w, int canceled)
     struct shadow *x = l->shadow;
     (void)canceled;
     for (size_t i = 0; j->queued && i < j->recipients_n; i++) {
-        const struct note *n = shadow_note(x, j->recipients[i].address, false);
-        if (j->recipients[i].accepted && n->user != NULL) {
-            spool_replayed(r->spool, n->user->name, x->id);
-        }
+        struct note *n = shadow_note(x, j->recipients[i].address, false);
         if (j->recipients[i].accepted) {
+            n->checks_left = REPLAY_CHECKS;
             spool_note(r->spool, x, n->address, OUTCOME_REPLAYED, clock_wall_ms(&clock_system),
                        j->new_id);
         }
@@ -510,7 +522,9 @@ static struct replay_lane *free_lane(struct replay *r)
 
 void replay_turn(struct replay *r)
 {
-    struct list *due = list_empty(&r->first) ? &r->rest : &r->first;
+    struct list *due = !list_empty(&r->first)  ? &r->first
+                       : !list_empty(&r->rest) ? &r->rest
+                                               : &r->checks;
     struct replay_lane *l = list_empty(due) || r->stopping ? NULL : free_lane(r);
     unsigned considered = 0;
     list_each_safe(at, due)
@@ -520,7 +534,7 @@ void replay_turn(struct replay *r)
             return;
         }
         struct verdict v = x->writes ? (struct verdict){0} : judge(r, x);
-        if (v.step == REPLAY_LOOK) {
+        if (v.step == REPLAY_LOOK || (v.step == REPLAY_CHECK && due == &r->checks)) {
             begin_look(r, v.user);
             continue;
         }
@@ -538,6 +552,7 @@ void replay_start(struct replay *r)
 {
     list_init(&r->first);
     list_init(&r->rest);
+    list_init(&r->checks);
     r->ordered_ms = now_ms(r);
     for (unsigned i = 0; i < REPLAY_LANES; i++) {
         r->lanes[i].replay = r;

@@ -7,6 +7,7 @@
  *   a load       reads the recipients of such a shadow, once
  *   a look       searches one user's mailboxes for many queue IDs (mailhost/helper/received.h)
  *   a lane       gives one message to Postfix (inject.h), and waits until that is synced
+ *   a check      is a look for replayed messages. It waits while other work is left
  *
  * Important users go first, and then the oldest mail. The backlog stays in the spool: Postfix has
  * at most REPLAY_QUEUED_MAX replayed messages that it has not tried yet. After a failure the shadow
@@ -55,7 +56,7 @@ struct replay {
     uint64_t ordered_ms;     /* loop time; the homes must have been read since then */
     uint64_t announced;      /* the last order whose shadows are all read, and noted as taken */
     uint64_t line;           /* the notes have that order when they have synced this line */
-    struct list first, rest; /* shadows that can go on now */
+    struct list first, rest, checks; /* shadows that can go on now */
     uint64_t passes, passed_version;
     uint64_t left, total, unloaded;
     uint64_t rest_ms;

@@ -45,9 +45,15 @@ static bool is_missing(const struct shadow *x, const struct note *n, const struc
     return taken || (!shadow_waits(x) && may_be_lost(x, x->state_ms, f));
 }
 
+/* A replay that Postfix has queued may still bounce, or Sieve may discard it. The original at the
+ * old home is given up only if a check has found the replay. */
 enum replay_step replay_plan(const struct shadow *x, const struct note *n,
                              const struct replay_facts *f)
 {
+    if (n->checks_left > 0 && f->has_user) {
+        uint64_t after_ms = (uint64_t)REPLAY_CHECK_MS << (REPLAY_CHECKS - n->checks_left);
+        return f->now_ms - n->at_ms >= after_ms ? REPLAY_CHECK : REPLAY_WAIT;
+    }
     return !is_missing(x, n, f)                     ? REPLAY_SKIP
            : f->unsettled                           ? REPLAY_WAIT
            : f->has_user && n->looks < REPLAY_LOOKS ? REPLAY_LOOK

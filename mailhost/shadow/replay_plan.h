@@ -9,6 +9,8 @@
 #define REPLAY_LATE_MS   60000u   /* a dying host may still send shadows for so long */
 #define REPLAY_ORDER_MS  3600000u /* an order takes no mail that is so much younger */
 #define REPLAY_LOOKS     3u       /* after so many failed looks the mail is replayed without one */
+#define REPLAY_CHECKS    6u       /* looks for a replayed message */
+#define REPLAY_CHECK_MS  500u     /* from the replay to the first one; it doubles for each next */
 
 /* Does this order for the partner take over this shadow? It also takes back what the partner had
  * taken from us. protected_ms: what has ended before is safe, with its bounces. */
@@ -21,9 +23,11 @@ struct replay_facts {
     uint64_t lost_ms; /* as in struct spool_user */
     uint64_t safe_ms;
     uint64_t left_ms; /* since then, after that loss, another store is the home; 0: none is */
+    uint64_t now_ms;
 };
 
-enum replay_step { REPLAY_SKIP, REPLAY_WAIT, REPLAY_SEND, REPLAY_LOOK };
+/* LOOK searches the mailbox before a replay, and CHECK after it. */
+enum replay_step { REPLAY_SKIP, REPLAY_WAIT, REPLAY_CHECK, REPLAY_SEND, REPLAY_LOOK };
 
 /* For one recipient of the file. */
 enum replay_step replay_plan(const struct shadow *x, const struct note *n,

@@ -45,8 +45,8 @@ struct note {
     uint64_t at_ms;
     uint8_t outcome;
     bool told;    /* to the partner */
-    bool in_file; /* this and the next two are for replay.h */
-    uint8_t looks;
+    bool in_file; /* this and the next three are for replay.h */
+    uint8_t looks, checks_left;
     struct home_user *user;
 };
 

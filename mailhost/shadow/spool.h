@@ -30,7 +30,7 @@ struct spool_user {
     uint64_t changed_ms;
     uint64_t line;          /* the line of the notes that has the loss */
     uint64_t waits;         /* for replay.h: the last pass that has found work for this user */
-    struct buffer replayed; /* queue IDs, each with a blank before it */
+    struct buffer replayed; /* queue IDs that a check has found, each after a blank */
     char name[];
 };
 

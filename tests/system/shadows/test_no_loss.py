@@ -24,7 +24,8 @@ def send(ledger, port, to, owner):
 
 
 @pytest.mark.seconds(80)
-def test_mail_that_a_user_of_the_survivor_has_passed_on(sites, beijing, shanghai, ledger, full):
+def test_mail_that_a_user_of_the_survivor_has_passed_on(sites, beijing, shanghai, cluster, ledger,
+                                                        full):
     """local(8) delivers to Anna itself for Chen. For Dana it forwards under a new queue ID."""
     for site in sites:
         site.postfix.services.append("local unix - n n - - local")
@@ -39,9 +40,8 @@ def test_mail_that_a_user_of_the_survivor_has_passed_on(sites, beijing, shanghai
         ledger.client(ANNA).accepted.add(send(ledger, site.smtp_port, CHEN, ANNA))
         ledger.client(BORIS).accepted.add(send(ledger, site.smtp_port, DANA, BORIS))
     eventually(lambda: ledger.lost(beijing), equals=[])
-    for site in sites:
-        eventually(site.postfix.queue, equals=[])
-    eventually(lambda: shadows.said_by(beijing)["own"] == shadows.said_by(shanghai)["of_partner"])
+    delivered = time.time()
+    eventually(lambda: cluster.reported_up_to("beijing") > delivered)  # the notes have travelled
 
     beijing.burn()
     for each in copy_again:
@@ -104,3 +104,30 @@ def test_mail_for_a_namesake_at_a_foreign_domain(sites, beijing, shanghai, clust
     outside.opens()
     eventually(lambda: any("<anna@later.test>" in line for each in list(outside.arrivals)
                            for line in each.rcpts), seconds=120)
+
+
+def with_quota(dovecot):
+    return {"2.3": "mail_plugins = quota\nplugin {\n  quota = count:User quota\n"
+                   "  quota_vsizes = yes\n  quota_rule = *:storage=1M\n  quota_grace = 0\n}",
+            "2.4": "mail_plugins {\n  quota = yes\n}\nquota_storage_grace = 0\n"
+                   'quota "User quota" {\n  quota_storage_size = 1M\n}'}[dovecot.version]
+
+
+@pytest.mark.seconds(120)
+def test_the_original_of_a_replay_that_bounces(sites, beijing, shanghai, ledger, full):
+    """The copy still has a large message that Anna has deleted, so the replay finds no room."""
+    outside = shadows.start(sites, ledger, full, ANNA, dovecot=with_quota)
+    anna = ledger.client(ANNA)
+    old = anna.appends(at=beijing, size=700_000)
+    sites.wait_until_read_back(ANNA)
+    copy_again = shadows.stop_copying(ANNA, to=shanghai)
+    anna.deletes(old, at=beijing)
+    anna.gets_mail(at=beijing, size=600_000)
+    eventually(lambda: ledger.lost(beijing), equals=[])
+
+    beijing.burn()
+    copy_again()
+    eventually(lambda: [each for each in outside.arrivals if b"Undelivered Mail" in each.text],
+               seconds=120)
+    beijing.come_back()
+    eventually(lambda: ledger.lost(shanghai), equals=[], seconds=120)

@@ -111,6 +111,20 @@ static void mail_that_reaches_the_old_home_after_a_failback_is_not_replayed(void
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_LOOK);
 }
 
+static void a_replayed_message_is_searched_for_until_its_checks_are_used_up(void)
+{
+    struct shadow x = {.side = SIDE_PARTNER, .flags = SHADOW_TAKEN};
+    struct note n = {.outcome = OUTCOME_REPLAYED, .at_ms = FIRE_MS, .checks_left = REPLAY_CHECKS};
+    struct replay_facts f = {.has_user = true};
+    for (uint64_t after_ms = REPLAY_CHECK_MS; n.checks_left > 0; n.checks_left--, after_ms *= 2) {
+        f.now_ms = FIRE_MS + after_ms - 1;
+        CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_WAIT);
+        f.now_ms++;
+        CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_CHECK);
+    }
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
+}
+
 static void only_an_operator_takes_vanished_mail_that_may_have_been_deleted(void)
 {
     struct shadow x = {.side = SIDE_PARTNER, .size = 1, .since_ms = FIRE_MS};
@@ -166,6 +180,7 @@ CHECK_MAIN
     RUN(a_shadow_stays_until_both_stores_are_safe);
     RUN(a_replay_skips_only_what_is_safe);
     RUN(mail_that_reaches_the_old_home_after_a_failback_is_not_replayed);
+    RUN(a_replayed_message_is_searched_for_until_its_checks_are_used_up);
     RUN(only_an_operator_takes_vanished_mail_that_may_have_been_deleted);
     RUN(an_unknown_or_unfinished_queue_file_is_refused_by_name);
     RUN(our_milter_becomes_the_last_one_of_each_service);
