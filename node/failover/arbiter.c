@@ -100,6 +100,7 @@ static void gather(const struct arbiter *a, const struct pair *p, unsigned slot,
                                .frail_ms = a->looked_ms - a->sturdy_ms[slot],
                                .return_after_ms = s->cluster_config->return_after_ms,
                                .well_ms = a->looked_ms - a->unwell_ms[slot],
+                               .empty = a->empty_at[slot] == p->number,
                                .caught_up = a->caught_up[slot],
                                .led = has_leaders(s),
                                .ordered = true};
@@ -155,6 +156,7 @@ void arbiter_see(struct arbiter *a, const Mq__StatusView *v)
         const struct pair *p = &all.slots[slot];
         a->caught_up[slot] = p->number != 0 && has_caught_up(v, &sums, p->stores[0]) &&
                              has_caught_up(v, &sums, p->stores[1]);
+        a->empty_at[slot] = mail_sums_store(&sums, p->stores[0]).homes == 0 ? p->number : 0;
     }
 }
 
@@ -193,15 +195,15 @@ static void write_pair(struct arbiter *a, unsigned slot, const struct pair *p, c
     write_setting(a, key, value, reason);
 }
 
-/* Returns false if the order exists, or the survivor has no shadows. */
+/* In the stage TAKEN. Returns false if the order exists, or the survivor has no shadows. */
 static bool order_replay(struct arbiter *a, const struct pair *p)
 {
     const struct setting_list *orders = &a->grants.service->cluster_config->takeovers;
     const struct grants_word *survivor = grants_find(&a->grants, p->stores[1]);
     char key[] = TAKEOVER_SETTING, value[SETTING_TEXT_MAX], reason[PAIR_WORDS_SIZE];
     if ((survivor != NULL && !survivor->ask->shadows) ||
-        queue_order_decode(cluster_setting_item(orders, p->stores[0])).number >= p->moved_ms ||
-        !queue_order_put(orders, p->stores[0], TAKES_WAITING, p->moved_ms, value)) {
+        queue_order_decode(cluster_setting_item(orders, p->stores[0])).number >= p->since_ms ||
+        !queue_order_put(orders, p->stores[0], TAKES_WAITING, p->since_ms, value)) {
         return false;
     }
     text_format(reason, sizeof(reason), "%s takes over the queue of %s", p->stores[1],
@@ -336,6 +338,7 @@ void arbiter_tick(struct arbiter *a, uint64_t now_ms)
             a->sturdy_ms[slot] = now_ms;
         }
         time_return(a, p, slot, gap_ms);
+        a->wants_view |= p->stage == PAIR_REFUSED;
         if (leads && p->number != 0 && !a->writes) {
             advance(a, &all, slot);
         }

@@ -25,13 +25,15 @@ struct arbiter {
     uint64_t sturdy_ms[PAIRS_MAX]; /* when the quorum last could lose one of these two sites */
     uint64_t unwell_ms[PAIRS_MAX]; /* when the wait for a return last began anew */
     uint64_t viewed_ms;
+    uint64_t empty_at[PAIRS_MAX]; /* the number of a record whose first store had no users */
     bool wants_view, caught_up[PAIRS_MAX];
     struct arbiter_order orders[PAIRS_MAX][SHARDS_MAX];
     bool writes;
 };
 
 void arbiter_tick(struct arbiter *a, uint64_t now_ms);
-/* True once a second while a return is to come. The owner then calls arbiter_see(). */
+/* True once a second while a takeover or a return is to come. The owner then calls
+ * arbiter_see(). */
 bool arbiter_wants_view(struct arbiter *a, uint64_t now_ms);
 void arbiter_see(struct arbiter *a, const Mq__StatusView *v);
 

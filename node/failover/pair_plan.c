@@ -22,6 +22,12 @@ static bool can_take(const struct pair_host *h)
     return is_heard(h) && h->serves && h->quorum_ms >= HOST_LEASE_MS;
 }
 
+/* A time in the future wraps round, so a clock that was wrong blocks nothing for years. */
+static bool has_rested(const struct pair_facts *f)
+{
+    return f->wall_ms - f->pair.moved_ms >= f->interval_min_ms;
+}
+
 static void of_both(struct pair_plan *p, enum pair_condition c, bool first, bool second)
 {
     p->holds[c] = first && second;
@@ -41,8 +47,6 @@ static void judge(const struct pair_facts *f, struct pair_plan *p)
     of_both(p, PAIR_IS_SINGLE, !a->crowded, !b->crowded);
     of_both(p, PAIR_IS_RUNNING, !a->stops, !b->stops);
     of_both(p, PAIR_IS_GUARDED, !a->unguarded, !b->unguarded);
-    /* A time in the future wraps round, so a clock that was wrong blocks nothing for years. */
-    p->holds[PAIR_IS_RESTED] = f->wall_ms - pair->moved_ms >= f->interval_min_ms;
     /* A site whose nodes are down is the likely one to lose its mail host next. So an armed pair
      * stays armed while either site could be lost. */
     p->holds[PAIR_IS_STURDY] =
@@ -50,6 +54,7 @@ static void judge(const struct pair_facts *f, struct pair_plan *p)
     p->host[PAIR_IS_STURDY] = !a->vital;
     of_both(p, PAIR_IS_READY, is_heard(a) && a->ready, is_heard(b) && b->ready);
     p->holds[PAIR_HAS_LOSS] = is_lost(f, lost);
+    p->holds[PAIR_IS_RESTED] = has_rested(f) || f->hosts[lost].silent_ms >= PAIR_DEAD_MS;
     p->holds[PAIR_HAS_SURVIVOR] = can_take(&f->hosts[1 - lost]);
     p->holds[PAIR_HAS_LEADERS] = f->led;
     p->holds[PAIR_HAS_WAITED] = pair->stage == PAIR_REFUSED && b->done == pair->number;
@@ -107,13 +112,13 @@ bool pair_plan_is_well(const struct pair_facts *f)
            is_well(&f->hosts[0]) && is_well(&f->hosts[1]);
 }
 
-/* Only an armed pair sends users home, because their host may fail again. A change of the stage
- * goes first, so that each record has one reason. */
+/* Only a pair that is armed and has rested sends users home, because their host may fail again. A
+ * change of the stage goes first, so that each record has one reason. */
 static void plan_return(const struct pair_facts *f, struct pair_plan *p)
 {
     p->returner = !f->pair.away[0];
     p->returns = f->pair.away[p->returner] && f->pair.stage == PAIR_ARMED &&
-                 p->next.stage == PAIR_ARMED && f->led && pair_plan_is_well(f) &&
+                 p->next.stage == PAIR_ARMED && f->led && pair_plan_is_well(f) && has_rested(f) &&
                  f->return_after_ms != 0 && f->well_ms >= f->return_after_ms;
     if (p->returns && f->ordered) {
         p->next.away[p->returner] = false;
@@ -134,7 +139,7 @@ void pair_plan(const struct pair_facts *f, struct pair_plan *out)
         out->next.away[1] = f->pair.away[1 - lost];
         out->next.failed_ms = f->wall_ms - f->hosts[lost].silent_ms - f->hosts[lost].sick_ms;
     }
-    if (f->pair.stage == PAIR_REFUSED && out->next.stage == PAIR_TAKEN) {
+    if (f->pair.stage == PAIR_REFUSED && out->next.stage == PAIR_TAKEN && !f->empty) {
         out->next.moved_ms = f->wall_ms;
         out->next.away[0] = true;
     }

@@ -6,13 +6,15 @@
 #include "proto/pair.h"
 
 #define PAIR_FRAIL_MS 60000u /* see pair_facts.frail_ms */
+#define PAIR_DEAD_MS  60000u /* a host that is silent so long is no link that flaps */
 
 /* The record of the directory. */
 struct pair {
     char stores[2][NAME_MAX_BYTES + 1]; /* from REFUSED on, the first one is the lost one */
     enum pair_stage stage;
     uint64_t number;
-    /* Unix times; 0: never. failed_ms: when the lost host last served. moved_ms: the last TAKEN. */
+    /* Unix times; 0: never. failed_ms: when the lost host last served. moved_ms: the last TAKEN of
+     * a store that had users. */
     uint64_t since_ms, failed_ms, moved_ms;
     bool away[2]; /* a takeover has moved the users of this store, and no return has followed */
 };
@@ -37,6 +39,7 @@ struct pair_facts {
     bool ordered;      /* each shard has the order of this record: the takeover, or the return */
     uint64_t return_after_ms; /* 0: never */
     uint64_t well_ms;         /* so long pair_plan_is_well() has held without a break */
+    bool empty;               /* in the stage REFUSED: no user lives at the lost host */
     bool caught_up; /* both stores have reported their mail, and none waits too long for its copy */
 };
 
@@ -48,12 +51,12 @@ enum pair_condition {
     PAIR_IS_SINGLE,
     PAIR_IS_RUNNING,
     PAIR_IS_GUARDED,
-    PAIR_IS_RESTED,
     PAIR_IS_STURDY,
     /* To arm, it also needs this one. */
     PAIR_IS_READY,
     /* A takeover also needs these. */
     PAIR_HAS_LOSS,
+    PAIR_IS_RESTED,
     PAIR_HAS_SURVIVOR,
     PAIR_HAS_LEADERS,
     PAIR_HAS_WAITED,

@@ -105,11 +105,7 @@ static void unarmed(const Mq__StatusView *v, const char *store, const Mq__PairVi
                      ". The host of %s has not confirmed that, and may still stop without a lease",
                      p->still_armed);
     }
-    bool rests = p != NULL && i < p->n_conditions && strcmp(p->conditions[i]->name, "rested") == 0;
-    text_format(at->next, sizeof(at->next), "%s",
-                v->paused ? "clusterctl resume"
-                : rests   ? "wait. The pair then arms itself"
-                          : "clusterctl explain");
+    text_format(at->next, sizeof(at->next), "clusterctl %s", v->paused ? "resume" : "explain");
 }
 
 static bool has_pair(const Mq__StatusView *v, const char *store)

@@ -135,8 +135,7 @@ class Demo:
         for person in self.people:
             person.ends_work()
         self.wait_until_copied()
-        eventually(self.faults, equals={"UNARMED"})
-        say("Users move by themselves at most once an hour, and status warns of that.")
+        eventually(self.faults, equals=set())
         self.show("status")
         self.detail("status -v", "verify --deep")
         if VERBOSE:

@@ -104,7 +104,8 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
     assert "MQ-ROUTE-SPLIT" not in beijing.feed.log()
     eventually(lambda: ledger.lost(door), equals=[], seconds=200)
     assert "failback beijing" in eventually(lambda: cluster.findings()["FAILED_OVER"])["hint"]
-    assert "interval_min" in eventually(lambda: cluster.findings()["UNARMED"])["text"]
+    eventually(sites.stage, equals="armed")
+    assert "BLOCKS only a host that is silent for 60s" in cluster.screen("explain")
     failback = re.search(r"clusterctl (failback \S+)", advice)[1]
     cluster.change(f"{failback} --no-wait", confirm="beijing")
     eventually(lambda: {(row["home"], row["next"]) for row in cluster.ask("home list")["homes"]

@@ -85,7 +85,33 @@ static void a_link_that_flaps_for_an_hour_moves_users_once(void)
     }
     CHECK_EQ(moves, 1);
     f.wall_ms += 60000;
-    CHECK_EQ(step(), PAIR_ARMING);
+    silence(0, PAIR_SILENT_MS);
+    CHECK_EQ(step(), PAIR_REFUSED);
+}
+
+static void within_the_interval_only_a_dead_host_loses_its_users(void)
+{
+    begin_armed();
+    f.pair.moved_ms = f.wall_ms - 1;
+    f.hosts[1].sick_ms = HOUR_MS;
+    CHECK_EQ(step(), PAIR_ARMED);
+    silence(1, PAIR_DEAD_MS - 1);
+    CHECK_EQ(step(), PAIR_ARMED);
+    silence(1, PAIR_DEAD_MS);
+    CHECK_EQ(step(), PAIR_REFUSED);
+    f.hosts[1].done = f.pair.number;
+    CHECK_EQ(step(), PAIR_TAKEN);
+}
+
+static void the_loss_of_a_host_without_users_begins_no_interval(void)
+{
+    begin_armed();
+    silence(1, PAIR_SILENT_MS);
+    CHECK_EQ(step(), PAIR_REFUSED);
+    f.hosts[1].done = f.pair.number;
+    f.empty = true;
+    CHECK_EQ(step(), PAIR_TAKEN);
+    CHECK(f.pair.moved_ms == 0 && !f.pair.away[0]);
 }
 
 static void a_pause_ends_a_refusal_and_no_takeover(void)
@@ -154,8 +180,8 @@ static const char *returner(void)
 static void users_go_home_once_when_their_host_has_been_well_long_enough(void)
 {
     begin_returned();
-    CHECK_STR_EQ(returner(), ""); /* the pair rests, so a second fire would move nobody */
     f.pair.stage = PAIR_ARMED;
+    CHECK_STR_EQ(returner(), ""); /* the pair rests, so a second sickness would move nobody */
     f.interval_min_ms = 0;
     f.well_ms--;
     CHECK_STR_EQ(returner(), "");
@@ -228,6 +254,8 @@ CHECK_MAIN
     RUN(a_host_is_lost_only_when_the_nodes_and_its_partner_miss_it);
     RUN(nothing_moves_when_both_are_sick_or_the_quorum_is_new);
     RUN(a_link_that_flaps_for_an_hour_moves_users_once);
+    RUN(within_the_interval_only_a_dead_host_loses_its_users);
+    RUN(the_loss_of_a_host_without_users_begins_no_interval);
     RUN(a_pause_ends_a_refusal_and_no_takeover);
     RUN(a_pair_without_a_witness_is_disarmed_after_a_minute);
     RUN(users_go_home_once_when_their_host_has_been_well_long_enough);
