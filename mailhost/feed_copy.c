@@ -496,6 +496,7 @@ static void tick_lease(struct feed *f)
     struct lease *l = &f->lease;
     l->host.routes = routes_ready(&f->routes) && probes_pass(&f->probes);
     l->host.probed = probes_have_passed(&f->probes);
+    l->host.full = f->gate.disk_full;
     l->host.denies = routes_can_deny(&f->routes);
     l->host.mapped = l->state.place.lost && l->state.place.stage == PAIR_MOVED &&
                      l->seen_loop_ms != 0 && routes_written(&f->routes, l->seen_loop_ms) &&

@@ -1,7 +1,10 @@
 """A failover must help. Users have mail again by themselves, as they would without Mailquorum."""
+import re
+
 import pytest
 
 from lib import shadows
+from lib.lab import run
 from lib.shadows import ANNA, LATER
 from lib.wait import eventually
 
@@ -23,3 +26,19 @@ def test_the_crash_of_a_spare_does_not_begin_the_hour(sites, beijing, shanghai, 
 
     beijing.burn()
     eventually(lambda: ledger.lost(shanghai), equals=[])
+
+
+@pytest.mark.seconds(90)
+def test_users_do_not_move_to_a_full_disk(sites, beijing, shanghai, cluster, lab, ledger, full):
+    lab.mount_disk(shanghai.dovecot.homes, "64m")
+    shadows.start(sites, ledger, full, ANNA, feed={"copy.disk_reserve": "1MB"})
+    anna = ledger.client(ANNA)
+    run("sh", "-c", 'cat /dev/zero >>"$0"', shanghai.dovecot.homes / "ballast", code=1)
+    eventually(lambda: "MQ-COPY-DISK-FULL" in cluster.findings())
+
+    beijing.burn()
+    eventually(lambda: re.search(r"ok +beijing has been silent .* BLOCKS shanghai .* full disk",
+                                 cluster.screen("explain")))
+    beijing.come_back()
+    eventually(lambda: anna.gets_mail_by_lmtp(at=beijing, size=50_000))
+    assert ledger.lost(beijing) == []
