@@ -33,6 +33,7 @@
 #include "mailhost/mailbox/turn.h"
 #include "mailhost/probe.h"
 #include "mailhost/queue/queue_set.h"
+#include "mailhost/reclaim.h"
 #include "mailhost/resume.h"
 #include "mailhost/serving.h"
 #include "mailhost/takeover.h"
@@ -105,6 +106,7 @@ struct feed {
     struct serving serving;
     struct takeover takeover;
     struct handover handover;
+    struct reclaim reclaim;
     struct shadows *shadows; /* NULL: it makes none */
     uint64_t leftover_ms;    /* without shadows: the next look for our milter in main.cf */
     struct feed_counters counters;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/journal.h"
+#include "proto/states.h"
 
 enum party { HOST = 1, VIEWER = 2, OPERATOR = 4, ADMIN = 8, NODE = 16 };
 #define READERS   (VIEWER | OPERATOR | ADMIN | NODE)
@@ -120,6 +121,7 @@ static unsigned command_parties(Mq__Command__BodyCase body)
         case MQ__COMMAND__BODY_QUEUE_OUTCOME:
         case MQ__COMMAND__BODY_STORE_POSITION:
         case MQ__COMMAND__BODY_HOME_CONFIRM:
+        case MQ__COMMAND__BODY_HOME_SET:
         case MQ__COMMAND__BODY_READ_BACK:
         case MQ__COMMAND__BODY_SESSION_OPEN:
         case MQ__COMMAND__BODY_SESSION_CLOSE:
@@ -130,7 +132,6 @@ static unsigned command_parties(Mq__Command__BodyCase body)
         case MQ__COMMAND__BODY_USER_ASSIGN:
         case MQ__COMMAND__BODY_QUEUE_FORGET:
         case MQ__COMMAND__BODY_STORE_FORGET:
-        case MQ__COMMAND__BODY_HOME_SET:
         case MQ__COMMAND__BODY_HOME_MOVE:
         case MQ__COMMAND__BODY_LAYOUT:
             return ADMINS;
@@ -146,6 +147,13 @@ static unsigned command_parties(Mq__Command__BodyCase body)
             break;
     }
     return 0;
+}
+
+/* In this form the record refuses the command if the user has another home. So a host can take back
+ * the order that moves its user away (mailhost/reclaim.h), and gets no user of another host. */
+static bool keeps_home(const Mq__HomeSet *c)
+{
+    return c->generation != 0 && c->old_host[0] == '\0' && !c->planned && c->repair == REPAIR_NONE;
 }
 
 static enum status own_command(const struct asker *a, const Mq__Command *c, struct error *e)
@@ -180,6 +188,9 @@ static enum status own_command(const struct asker *a, const Mq__Command *c, stru
     }
     if (c->body_case == MQ__COMMAND__BODY_HOME_CONFIRM) {
         return own_store(a, c->home_confirm->store, e);
+    }
+    if (c->body_case == MQ__COMMAND__BODY_HOME_SET) {
+        return keeps_home(c->home_set) ? own_store(a, c->home_set->store, e) : denied(a, e);
     }
     if (c->body_case == MQ__COMMAND__BODY_STORE_POSITION) {
         s = own_store(a, c->store_position->store, e);

@@ -61,6 +61,7 @@ struct home_user {
     bool paused;              /* the map denies the user, who is not closed yet */
     uint64_t move_generation; /* that HomeConfirm must name */
     uint64_t not_before_ms;
+    uint64_t reclaim_ms; /* for mailhost/reclaim.h: the next try */
     unsigned failures;
     struct { /* for mailhost/routes.h */
         struct list changed, drain;

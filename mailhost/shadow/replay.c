@@ -80,9 +80,12 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
     bool left = u != NULL && loss != NULL && !u->home.closed &&
                 u->home.generation >= loss->generation &&
                 strcmp(u->home.store, r->spool->config->store) != 0;
+    /* The old home has taken the user back. A look here must wait until its mail is copied. */
+    bool lags = left && u->home.generation == loss->generation && n->outcome >= OUTCOME_MARKED &&
+                r->homes->times[TIMES_PARTNER].safe_ms < u->home.changed_ms;
     struct replay_facts f = {.successor = next != NULL && next->size > 0,
                              .has_user = u != NULL,
-                             .unsettled = r->homes->watch.whole_ms < r->ordered_ms ||
+                             .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags ||
                                           (u != NULL && !r->takes_mail(r, u, restored)),
                              .lost_ms = loss != NULL ? loss->lost_ms : 0,
                              .safe_ms = loss != NULL ? loss->safe_ms : 0,

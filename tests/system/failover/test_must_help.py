@@ -1,11 +1,12 @@
 """A failover must help. Users have mail again by themselves, as they would without Mailquorum."""
 import re
+import shutil
 
 import pytest
 
 from lib import shadows
 from lib.lab import run
-from lib.shadows import ANNA, LATER
+from lib.shadows import ANNA, BORIS, LATER
 from lib.wait import eventually
 
 pytestmark = pytest.mark.root
@@ -42,3 +43,28 @@ def test_users_do_not_move_to_a_full_disk(sites, beijing, shanghai, cluster, lab
     beijing.come_back()
     eventually(lambda: anna.gets_mail_by_lmtp(at=beijing, size=50_000))
     assert ledger.lost(beijing) == []
+
+
+@pytest.mark.seconds(130)
+def test_the_old_home_serves_the_users_who_could_not_move(sites, beijing, shanghai, cluster, ledger,
+                                                          full):
+    """Shanghai's mail volume is not mounted. Beijing returns without the mail of Boris."""
+    shadows.start(sites, ledger, full, ANNA, BORIS)
+    anna = ledger.client(ANNA)
+    for user in (ANNA, BORIS):
+        sites.wait_until_read_back(user)
+    shanghai.dovecot.homes.chmod(0o500)
+    for user in (ANNA, BORIS):
+        shutil.rmtree(shanghai.dovecot.home(user))
+    anna.gets_mail(at=beijing)
+    eventually(lambda: ledger.lost(beijing), equals=[])
+
+    beijing.burn()
+    eventually(lambda: "MQ-HOME-WAITS" in cluster.findings())
+    shutil.rmtree(beijing.dovecot.home(BORIS))
+    beijing.come_back()
+    for site in sites:
+        eventually(lambda: set(anna.reads(at=site)), equals=anna.accepted)
+    eventually(lambda: "1 user has no mail" in cluster.findings()["MQ-HOME-CLOSED"]["text"])
+    assert not ledger.client(BORIS).logs_in(beijing)
+    assert len(anna.reads(at=beijing)) == len(anna.accepted)  # no replay has doubled her mail

@@ -120,6 +120,28 @@ static void the_lease_of_a_queue_says_not_where_the_store_of_another_host_stands
     CHECK_EQ(lease_of_own_queue("store1", "beijing"), OK);
 }
 
+static void a_host_may_keep_its_user_and_order_nothing_else(void)
+{
+    Mq__Command c = MQ__COMMAND__INIT;
+    Mq__HomeSet keeps = MQ__HOME_SET__INIT;
+    char own[] = "store1", other[] = "store2";
+    keeps.store = own;
+    keeps.generation = 1;
+    Mq__HomeSet orders[] = {keeps, keeps, keeps, keeps, keeps};
+    orders[0].store = other;
+    orders[1].generation = 0;
+    orders[2].old_host = other;
+    orders[3].planned = true;
+    orders[4].repair = 1;
+    c.body_case = MQ__COMMAND__BODY_HOME_SET;
+    c.home_set = &keeps;
+    CHECK_OK(rights_command(&askers[RIGHTS_HOST_OWN], &c, NULL));
+    for (size_t i = 0; i < sizeof(orders) / sizeof(*orders); i++) {
+        c.home_set = &orders[i];
+        CHECK_EQ(rights_command(&askers[RIGHTS_HOST_OWN], &c, NULL), STATUS_DENIED);
+    }
+}
+
 static void a_host_reads_a_user_only_by_its_store(void)
 {
     Mq__Query q = MQ__QUERY__INIT;
@@ -176,6 +198,7 @@ CHECK_MAIN
     RUN(hints_and_words_of_feeds_are_as_documented);
     RUN(the_document_has_no_other_rows);
     RUN(a_certificate_without_a_store_speaks_for_none);
+    RUN(a_host_may_keep_its_user_and_order_nothing_else);
     RUN(a_host_reads_a_user_only_by_its_store);
     RUN(of_the_dictionary_a_viewer_reads_only_the_journal);
     RUN(the_lease_of_a_queue_says_not_where_the_store_of_another_host_stands);
