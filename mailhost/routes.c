@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "mailhost/dovecot/doveadm.h"
+#include "mailhost/helper/drain.h"
 #include "mailhost/helper/map.h"
 
 static bool has_map(const struct routes *r)
@@ -82,6 +83,10 @@ void routes_touch(struct routes *r, struct home_user *u)
         routes_drain(r, u);
     }
     u->route.kept_out = is_kept_out(r, u);
+    if (is_routing(r) && u->fails_over && strcmp(u->home.store, r->config->store) != 0) {
+        r->lost_user = u;
+        memcpy(r->lost_store, u->home.store, sizeof(r->lost_store));
+    }
 }
 
 bool routes_in_force(const struct routes *r, const struct home_user *u)
@@ -320,6 +325,7 @@ static void on_drained(struct child *c)
             list_push_back(&r->draining, at);
         }
     }
+    r->lost_user = known && r->lost_user == r->lost_asked ? NULL : r->lost_user;
     buffer_deinit(&r->busy);
     r->drainer.again_ms = uv_now(r->loop) + (known ? ROUTES_DRAIN_MS : ROUTES_AGAIN_MS);
 }
@@ -339,10 +345,14 @@ static void drain(struct routes *r)
             }
         }
     }
-    if (list_empty(&r->asked)) {
+    r->lost_asked = r->lost_user != NULL && routes_in_force(r, r->lost_user) ? r->lost_user : NULL;
+    if (list_empty(&r->asked) && r->lost_asked == NULL) {
         return;
     }
     struct lines l = open_lines(r);
+    if (l.out != NULL && r->lost_asked != NULL) {
+        fprintf(l.out, "%c%s\n", DRAIN_LOST, r->lost_store);
+    }
     list_each(at, &r->asked)
     {
         if (l.out != NULL) {

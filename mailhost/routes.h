@@ -5,6 +5,7 @@
  *   -> Dovecot's next second begins: the route is *in force* -> sessions that no longer belong
  *   here are ended (mailhost/helper/drain.h)
  *
+ * After a failover the sessions that were passed on to the lost host are ended in the same way.
  * The large file follows once a minute. Then the sessions of all users who live elsewhere are ended
  * again, and the trial is repeated (trial.h). After any failure the same step comes again.
  *
@@ -67,6 +68,10 @@ struct routes {
     struct list changed;              /* users in the small file */
     struct list draining;             /* users who may have sessions here, and should not */
     struct list asked;                /* such users at whom the drainer looks now */
+    /* The last user whom a failover has taken from another store. Dovecot may have passed sessions
+     * on to that store. NULL: they are ended. */
+    const struct home_user *lost_user, *lost_asked;
+    char lost_store[NAME_MAX_BYTES + 1];
     struct routes_errand writer, drainer;
     struct routes_claim claims[HOMES_QUESTIONS_MAX];
     struct buffer busy; /* the answer of the drainer */

@@ -83,7 +83,7 @@ class Demo:
         fire = time.monotonic()
         self.beijing.feed.freeze()  # so that each run has mail that was not copied
         last = {(anna.user, id) for id in anna.appends(at=self.beijing, count=3)}
-        self.beijing.kill()  # after burn(), the sessions that Shanghai has passed on would hang
+        self.beijing.burn()
         safe |= {(person.client.user, id) for person in self.people
                  for id in eventually(lambda: person.client.gets_mail(at=self.shanghai))}
         self.wait_until_all_read()

@@ -1,13 +1,16 @@
 """A failover must help. Users have mail again by themselves, as they would without Mailquorum."""
+import contextlib
 import re
 import shutil
+import socket
 
 import pytest
 
 from lib import shadows
+from lib.dovecot import PASSWORD, versions
 from lib.lab import run
 from lib.shadows import ANNA, BORIS, LATER
-from lib.wait import eventually
+from lib.wait import DEADLINE_SECONDS, eventually
 
 pytestmark = pytest.mark.root
 
@@ -68,3 +71,24 @@ def test_the_old_home_serves_the_users_who_could_not_move(sites, beijing, shangh
     eventually(lambda: "1 user has no mail" in cluster.findings()["MQ-HOME-CLOSED"]["text"])
     assert not ledger.client(BORIS).logs_in(beijing)
     assert len(anna.reads(at=beijing)) == len(anna.accepted)  # no replay has doubled her mail
+
+
+@pytest.mark.seconds(60)
+@pytest.mark.parametrize("version", versions())
+def test_a_session_that_was_passed_on_to_the_lost_host_ends(sites, beijing, shanghai, cluster,
+                                                            ledger, version):
+    """Otherwise a mail program in IDLE notices nothing, and shows no new mail."""
+    shanghai.dovecot.version = version
+    sites.start(ANNA, mode="manual")
+    ledger.client(ANNA).appends(at=beijing)
+    sites.wait_until_read_back(ANNA)
+    with socket.create_connection((shanghai.dovecot.address, 143), DEADLINE_SECONDS) as client:
+        lines = client.makefile("rb")
+        lines.readline()
+        client.sendall(f"a LOGIN {ANNA} {PASSWORD}\r\nb SELECT INBOX\r\nc IDLE\r\n".encode())
+        next(line for line in lines if line.startswith(b"+ "))
+
+        beijing.burn()
+        cluster.change("failover beijing --old-host-is-off burnt", confirm="beijing")
+        with contextlib.suppress(ConnectionResetError):
+            lines.read()  # until the end of the connection
