@@ -35,6 +35,7 @@
 #include "mailhost/queue/queue_set.h"
 #include "mailhost/reclaim.h"
 #include "mailhost/resume.h"
+#include "mailhost/retry.h"
 #include "mailhost/serving.h"
 #include "mailhost/takeover.h"
 #include "proto/net/loop.h"
@@ -107,6 +108,7 @@ struct feed {
     struct takeover takeover;
     struct handover handover;
     struct reclaim reclaim;
+    struct retry retry;
     struct shadows *shadows; /* NULL: it makes none */
     uint64_t leftover_ms;    /* without shadows: the next look for our milter in main.cf */
     struct feed_counters counters;

@@ -472,6 +472,8 @@ static void start_moves(struct feed *f)
                                     .look = look_at_leaver,
                                     .arg = f};
     f->reclaim = (struct reclaim){.homes = &f->homes, .roster = &f->roster};
+    f->retry.routes = &f->routes;
+    f->retry.queues = &f->queues;
 }
 
 /* ---- the lease ---- */
@@ -710,6 +712,7 @@ void feed_copy_tick(struct feed *f)
     takeover_tick(&f->takeover);
     if (f->state == FEED_RUNS) {
         handover_tick(&f->handover);
+        retry_tick(&f->retry);
     }
     routes_tick(&f->routes);
     probes_tick(&f->probes, lease_is_withheld(&f->lease));
@@ -739,6 +742,7 @@ void feed_copy_stop(struct feed *f)
     }
     takeover_stop(&f->takeover);
     routes_stop(&f->routes);
+    retry_stop(&f->retry);
     lease_close(&f->lease);
     probes_stop(&f->probes);
     serving_close(&f->serving);
@@ -755,6 +759,7 @@ void feed_copy_deinit(struct feed *f)
 {
     takeover_deinit(&f->takeover);
     routes_deinit(&f->routes);
+    retry_deinit(&f->retry);
     copier_deinit(&f->copiers[COPY_PARTNER]);
     copier_deinit(&f->copiers[COPY_THIRD]);
     gate_deinit(&f->gate);

@@ -82,6 +82,9 @@ void routes_touch(struct routes *r, struct home_user *u)
     if (!u->route.kept_out || !is_kept_out(r, u)) {
         routes_drain(r, u);
     }
+    if (!u->home.closed && !u->paused && (u->route.kept_out || u->home.generation > 1)) {
+        r->opened_ms = uv_now(r->loop);
+    }
     u->route.kept_out = is_kept_out(r, u);
     if (is_routing(r) && u->fails_over && strcmp(u->home.store, r->config->store) != 0) {
         r->lost_user = u;

@@ -54,7 +54,6 @@ class Demo:
             site.dovecot.version = versions()[0]
             del site.feed.settings["feed.lease_ttl"]  # a short timer of the tests
         self.lab.routed_sweep_interval = "10s"
-        self.sites.retry_soon()  # a failover does not make Postfix try its deferred mail again
         self.sites.start(*self.users, format="maildir", postfix=True, mode="auto",
                          shadow="require")
         for site in self.sites:

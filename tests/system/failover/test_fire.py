@@ -53,7 +53,6 @@ def test_users_read_on_and_go_home(sites, beijing, shanghai, cluster, ledger, fu
     for user in users:
         for folder in ("", *FOLDERS[:4 if full else 1]):
             ledger.client(user).gets_files(at=beijing, directory=folder)
-    sites.retry_soon()  # a failover does not make Postfix try its deferred mail again
     sites.start(*users, BO, format="maildir", postfix=True, delay_ms=15, mode="auto",
                 dovecot=with_many_logins)
     for site in sites:

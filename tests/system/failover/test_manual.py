@@ -18,7 +18,6 @@ pytestmark = pytest.mark.root
 @pytest.mark.sanitized(*builds.ALL)
 def test_users_read_on_and_the_last_mail_comes_home_by_itself(sites, beijing, shanghai, cluster,
                                                               ledger):
-    sites.retry_soon()  # a failover does not make Postfix try its deferred mail again
     sites.start(ANNA, BO, postfix=True, delay_ms=15, nodes=THREE_NODES, mode="manual")
     for site in sites:
         cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}")

@@ -34,7 +34,6 @@ def test_each_recipient_gets_its_mail(ordinary, sites, beijing, shanghai, cluste
         shadows.wait_until_protected(cluster)
 
     sites.choose_stores(run, seed)
-    sites.retry_soon()  # a failover does not make Postfix try its deferred mail again
     ordinary.start()
     cluster.change("config set failover.interval_min 0s", confirm="failover.interval_min")
     for site in sites:

@@ -17,7 +17,6 @@ def test_her_mail_is_replayed_and_no_deleted_mail(sites, beijing, shanghai, clus
         site.postfix.services.append("local unix - n n - - local")
         site.postfix.settings |= {"mydestination": "local.test", "local_recipient_maps": "",
                                   "alias_maps": f"inline:{{team={ANNA}}}"}
-    sites.retry_soon()  # the replay for an alias may come before its user has moved
     shadows.start(sites, ledger, full)
     cluster.change("config set failover.max_lag 1h", confirm="failover.max_lag")
     copy_again = shadows.stop_copying(ANNA, to=shanghai)

@@ -140,7 +140,6 @@ def test_a_drill_loses_nothing(sites, beijing, shanghai, cluster, ledger, build,
 
     users = [f"u{n}@beijing.test" for n in range(50 if full else 2)]
     clients, done = [ledger.client(user) for user in users], threading.Event()
-    sites.retry_soon()  # a move does not make Postfix try its deferred mail again
     start_sites(sites, *users, BO, build=build.release, mode="manual", delay_ms=15)
     door = FrontEnd(sites)
     for client in clients:

@@ -7,6 +7,7 @@
 
 #include "mailhost/dovecot/dovecot_settings.h"
 #include "mailhost/helper/map.h"
+#include "mailhost/retry.h"
 #include "tests/lib/check.h"
 #include "tests/lib/remove_tree.h"
 
@@ -133,8 +134,19 @@ static void a_feed_chooses_no_address_and_adds_no_field(void)
     remove_tree(config.map_directory);
 }
 
+static void only_mail_that_a_server_of_this_host_has_deferred_is_tried_again(void)
+{
+    const char *own = "10.1.0.5";
+    CHECK(retry_is_local("host mx1[10.1.0.5] said: 451 4.4.0 Remote server not answering", own));
+    CHECK(retry_is_local("host mx1[private/dovecot-lmtp] said: 451 4.4.0", own));
+    CHECK(retry_is_local("delivery temporarily suspended: connect to localhost[::1]:24", own));
+    CHECK(!retry_is_local("host far.test[10.1.0.50] said: 451 [10.1.0.5] is greylisted", own));
+    CHECK(!retry_is_local("deferred transport", own) && !retry_is_local("[", own));
+}
+
 CHECK_MAIN
 {
+    RUN(only_mail_that_a_server_of_this_host_has_deferred_is_tried_again);
     RUN(postfix_must_deliver_by_lmtp_to_port_24);
     RUN(a_proxy_needs_tls_and_the_password);
     RUN(only_a_listener_of_the_administrator_spares_ours);
