@@ -504,6 +504,9 @@ static const struct problem_row {
      "host go on alone",
      "bring back the link or the nodes. If the other site is off for good: set [postfix] shadow = "
      "prefer on that host, restart mailfeed, and run mailfeed configure"},
+    {PROBLEM_DEFERS, CAUSE_SILENT,
+     "Postfix answers new mail with 451, because its shadows are not made in time",
+     "look at the log of mailfeed on that host, at the disk of its spool, and at the link"},
     {PROBLEM_DEFERS, CAUSE_UNSET,
      "Postfix answers all new mail with 451. It still asks our milter, and [postfix] shadow is off",
      "run mailfeed configure --undo-postfix on that host"},

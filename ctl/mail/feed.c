@@ -24,12 +24,12 @@ static json_t *shadows_json(const Mq__HostShadows *h)
 {
     return h == NULL
                ? json_null()
-               : json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "mode",
+               : json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "mode",
                            words_shadow_mode(h->mode), "captures", h->captures, "paired", h->paired,
                            "unprotected", json_count(h->unprotected), "protected_up_to",
                            json_time(h->protected_ms), "own", json_count(h->own), "of_partner",
                            json_count(h->of_partner), "bytes", json_count(h->bytes), "raw_bytes",
-                           json_count(h->raw_bytes), "replays_left", json_count(h->replays_left));
+                           json_count(h->raw_bytes), "replays_left", json_count(h->replays_left), "deferrals", json_count(h->deferrals));
 }
 
 static json_t *feed_json(const Mq__FeedView *feed)
@@ -162,6 +162,10 @@ static void show_shadows(const Mq__HostShadows *h, struct screen *s)
                 words_shadow_mode(h->mode), h->own, h->of_partner, size_format(h->bytes, size));
     screen_line(s, "  accepted messages that only this host has: %s",
                 COUNT_IF_KNOWN(h->unprotected, h->protected_ms == 0));
+    if (h->deferrals > 0) {
+        screen_line(s, "  it has answered %s with 451 since its start",
+                    COUNT(h->deferrals, "message", "messages"));
+    }
     if (h->replays_left > 0) {
         screen_line(s, "  %" PRIu64 " of %s left to replay", h->replays_left,
                     COUNT(h->replays_total, "message is", "messages are"));

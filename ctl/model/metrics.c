@@ -36,6 +36,7 @@
     X(shadow_bytes, ("host"), "Size of the shadows on the host")                                  \
     X(shadow_raw_bytes, ("host"), "The same before compression")                                  \
     X(replay_messages, ("host"), "Messages that the host has still to replay")                    \
+    X(deferrals_total, ("host"), "Messages that the feed has answered with 451 since its start")  \
     X(probe_success, ("host", "probe"), "Whether the last probe has passed")                      \
     X(probe_duration_seconds, ("host", "probe"), "How long the last probe took, if it passed")    \
     X(failover_mode, ("mode"), "The setting failover.mode, or paused")                            \
@@ -156,6 +157,7 @@ static void add_shadows(json_t *all, const Mq__FeedStatus *f, bool heard)
         put(all, M_shadow_bytes, if_known(heard, h->bytes, 1), f->host);
         put(all, M_shadow_raw_bytes, if_known(heard, h->raw_bytes, 1), f->host);
         put(all, M_replay_messages, if_known(heard, h->replays_left, 1), f->host);
+        put(all, M_deferrals_total, if_known(heard, h->deferrals, 1), f->host);
     } else if (f->queue != NULL) {
         put(all, M_unprotected_messages, if_known(heard, f->queue->messages, 1), f->host);
     }

@@ -105,6 +105,11 @@ enum status milter_answer(struct milter *m, const char *refusal, struct buffer *
     return refusal != NULL ? put(out, 'y', refusal, strlen(refusal) + 1) : put(out, 'c', "", 0);
 }
 
+enum status milter_progress(struct buffer *out)
+{
+    return put(out, 'p', "", 0);
+}
+
 bool milter_is_allowed(const struct milter *m, const char *list)
 {
     return m->logged_in || allow_list_has("127.0.0.1 ::1", m->client, "") ||

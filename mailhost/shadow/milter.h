@@ -28,6 +28,8 @@ struct milter {
 enum status milter_input(struct milter *m, struct buffer *in, struct buffer *out);
 /* Answers the question. refusal: a reply of SMTP, or NULL for a yes. NO_MEMORY. */
 enum status milter_answer(struct milter *m, const char *refusal, struct buffer *out);
+/* Tells Postfix that the answer needs more time. Its timeout begins anew. NO_MEMORY. */
+enum status milter_progress(struct buffer *out);
 /* May this sender send in an emergency? This host itself always may. */
 bool milter_is_allowed(const struct milter *m, const char *list);
 

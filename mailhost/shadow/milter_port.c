@@ -2,13 +2,15 @@
 
 #include <stdlib.h>
 
+#define PROGRESS_MS 5000u
+
 struct session {
     uv_pipe_t pipe;
     struct milter_port *port;
     struct list link;
     struct milter milter;
     struct buffer in, out;
-    uint64_t asked_ms;
+    uint64_t asked_ms, said_ms;
     char piece[4096];
 };
 
@@ -34,13 +36,19 @@ static void go_on(struct session *s)
     enum status status = OK;
     const char *refusal = NULL;
     while (status == OK) {
-        s->asked_ms = m->question == MILTER_NOTHING ? now_ms : s->asked_ms;
+        if (m->question == MILTER_NOTHING) {
+            s->asked_ms = s->said_ms = now_ms;
+        }
         status = milter_input(m, &s->in, &s->out);
         if (status != OK || m->question == MILTER_NOTHING ||
             !s->port->judge(s->port, m, now_ms - s->asked_ms, &refusal)) {
             break;
         }
         status = milter_answer(m, refusal, &s->out);
+    }
+    if (status == OK && m->question == MILTER_MESSAGE && now_ms >= s->said_ms + PROGRESS_MS) {
+        s->said_ms = now_ms;
+        status = milter_progress(&s->out);
     }
     uv_buf_t b = uv_buf_init((char *)s->out.data, (unsigned)s->out.size);
     if (status != OK || (b.len > 0 && uv_try_write((uv_stream_t *)&s->pipe, &b, 1) != (int)b.len)) {

@@ -304,6 +304,11 @@ static enum status on_frame(struct dialer *d, const struct frame *f)
     for (size_t i = 0; i < a->n_stored + a->n_lacks; i++) {
         take_answer(m, i < a->n_stored ? a->stored[i] : a->lacks[i - a->n_stored], i < a->n_stored);
     }
+    for (struct mirror_slot *slot = m->slots; slot < m->slots + MIRROR_SLOTS; slot++) {
+        if (slot->packed != NULL && !mirror_has_told(m, slot->word)) {
+            slot->shadow->progress_ms = uv_now(m->spool->loop);
+        }
+    }
     m->answers += a->of_word && m->answers < m->words;
     m->refusal = a->status == OK ? OK : a->status == STATUS_NO_SPACE ? STATUS_NO_SPACE : STATUS_IO;
     m->silent_ms = m->refusal == OK      ? overdue_ms(m)

@@ -83,6 +83,7 @@ struct shadow {
     uint64_t asked_ms, again_ms, seen_ms;
     uint32_t seen; /* the last listing, or the last connection of the partner, that has named it */
     bool asks;     /* for mirror.h: its next note asks whether the partner has the file */
+    uint64_t progress_ms; /* of the loop: the partner last answered while the file was on its way */
     /* For replay.h: */
     bool loaded, replays;
     bool alias_lacks; /* an address that the file lacks may not have got the message */

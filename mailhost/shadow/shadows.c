@@ -16,6 +16,7 @@
 #define ROOM_BYTES    (64u * 1024u)
 #define LOSS_AGAIN_MS 10000u
 #define UNTAKEN_MS    30000u /* an automatic failover has taken over the queue by then */
+#define LATE_SAID_MS  30000u /* so long a late message is a problem, unless the next one passes */
 #define COMPLAINT_MS  10000u /* a message may lack its shadow so long before that is a problem */
 
 static uint64_t now_ms(const struct shadows *s)
@@ -85,8 +86,13 @@ static enum shadows_verdict judge_message(struct shadows *s, const char *id, uin
         f.failed = x->failed;
         f.synced = x->size > 0;
         f.mirrored = (x->flags & SHADOW_MIRRORED) != 0;
+        f.late &= !f.requires || waited_ms >= SHADOWS_WAIT_MS ||
+                  now_ms(s) >= x->progress_ms + SHADOWS_ANSWER_MS;
     }
     enum shadows_verdict v = shadows_verdict(&f);
+    if (v != SHADOWS_WAIT) {
+        s->late_ms = v == SHADOWS_DEFER && f.late ? now_ms(s) : 0;
+    }
     if (x != NULL && v != SHADOWS_WAIT) {
         x->asked_ms = 0;
         s->unsent += v == SHADOWS_ACCEPT && !(f.synced && f.mirrored);
@@ -108,10 +114,12 @@ static bool judge(struct milter_port *p, const struct milter *m, uint64_t waited
     if (m->question == MILTER_SENDER) {
         bool stranger = wall_ms() < s->emergency_until_ms && !milter_is_allowed(m, s->allowed);
         *out_refusal = stranger ? EMERGENCY : is_refused(s) ? DEFERRAL : NULL;
+        s->status.deferrals += *out_refusal != NULL;
         return true;
     }
     enum shadows_verdict v = judge_message(s, m->id, waited_ms);
     *out_refusal = v == SHADOWS_DEFER ? DEFERRAL : NULL;
+    s->status.deferrals += *out_refusal != NULL;
     return v != SHADOWS_WAIT;
 }
 
@@ -407,7 +415,9 @@ static void say_problems(struct shadows *s, const struct counts *c)
     bool silent = mirror_is_silent(&s->mirror);
     set_problem(s, PROBLEM_SHADOW_SPOOL, "", disk != OK || s->spool.evicted_ms > s->spool.safe_ms,
                 (struct problem_facts){disk != OK ? CAUSE_NONE : CAUSE_FULL, {directory}, {disk}});
-    set_problem(s, PROBLEM_DEFERS, "", is_refused(s), (struct problem_facts){0});
+    bool stalls = s->late_ms != 0 && now_ms(s) < s->late_ms + LATE_SAID_MS;
+    set_problem(s, PROBLEM_DEFERS, "", is_refused(s) || stalls,
+                (struct problem_facts){.cause = is_refused(s) ? CAUSE_NONE : CAUSE_SILENT});
     set_problem(s, PROBLEM_ALONE, "", silent && !is_refused(s),
                 (struct problem_facts){
                     .cause = partner[0] != '\0' ? CAUSE_NONE : CAUSE_UNSET,

@@ -16,7 +16,8 @@
 #include "mailhost/shadow/replay.h"
 
 #define SHADOWS_PASS_MS    500u
-#define SHADOWS_ANSWER_MS  25000u /* for a message; Postfix waits 30 s */
+#define SHADOWS_ANSWER_MS  25000u /* for a message; with `require`, from its last progress */
+#define SHADOWS_WAIT_MS    540000u /* in all; a sender gives up after 10 minutes (RFC 5321) */
 #define SHADOWS_QUORUM_MS  2000u  /* a client waits so long for the quorum */
 #define SHADOWS_ASK_MS     300u   /* between two questions to the quorum */
 #define SHADOWS_CHECK_MS   60000u /* between two looks at the settings of Postfix */
@@ -59,6 +60,7 @@ struct shadows {
     uint64_t pass_ms, stop_ms;
     uint64_t unsent;  /* shadows that the partner needs, and lacks */
     uint64_t full_ms; /* since when the own spool takes nothing; 0: it does */
+    uint64_t late_ms; /* when the last message was deferred for being late; 0: it was not */
     /* What the nodes have said: */
     uint64_t settings_ms, settings_version;
     struct queue_order own_order, partner_order;

@@ -3,13 +3,14 @@
 `prefer` refuses nothing, and `require` never gives a 5xx. The count of unprotected mail is true.
 """
 import shutil
+import smtplib
 import time
 
 import pytest
 
 from lib import shadows
 from lib.shadows import LATER, REMOTE, answer_to, said_by
-from lib.wait import eventually
+from lib.wait import TIMEOUT_SECONDS, eventually
 
 pytestmark = pytest.mark.root
 
@@ -80,6 +81,7 @@ def test_require_defers_and_loses_nothing(sites, beijing, shanghai, cluster, led
     for node in cluster.nodes.values():
         node.thaw()
     beijing.feed.start()
+    eventually(lambda: said_by(shanghai)["deferrals"])
 
     # A message leaves while the feed is down, and the log of that time is gone.
     eventually(lambda: answer(beijing, LATER), equals=250)
@@ -120,3 +122,15 @@ def test_require_defers_and_loses_nothing(sites, beijing, shanghai, cluster, led
     eventually(lambda: "--undo-postfix" in cluster.findings()["MQ-SHADOW-DEFERS"]["hint"])
     beijing.feed.configure("--undo-postfix")
     eventually(lambda: answer(beijing), equals=250)
+
+
+@pytest.mark.sanitized()
+@pytest.mark.seconds(70)
+def test_a_large_message_passes_a_slow_link(sites, beijing, shanghai, link, ledger, full):
+    """It needs longer than Postfix waits for a silent milter."""
+    shadows.start(sites, ledger, full, mode="manual")
+    link.command("rate 100000", "mail-beijing>mail-shanghai")
+    _, text = ledger.compose(LATER, 7_000_000)
+    with smtplib.SMTP("127.0.0.1", beijing.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:
+        smtp.sendmail("sender@ledger.test", LATER, text)
+    assert len(list(shadows.spool_of(shanghai).glob("partner.*"))) == 1
