@@ -53,7 +53,7 @@
 #define FEED_MISLED_MAX      2u
 #define FEED_ONCE_TRIES      3u
 #define FEED_LISTEN_MS       5000u /* between two tries to open the copy port */
-#define FEED_NOTIFY_MS       5000u
+#define FEED_NOTIFY_MS       2000u
 #define FEED_NOTIFY_TEXT_MAX 300u
 /* So many failures of one user in a row are a problem. One may be a server that restarts. */
 #define FEED_PROBLEM_FAILURES 2u

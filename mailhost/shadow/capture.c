@@ -53,7 +53,7 @@ static void write_file(uv_work_t *w)
 static void say_failure(struct capture *c, struct shadow *x, enum status s, const char *why)
 {
     bool strange = s == STATUS_WRONG_FORMAT;
-    if (s != x->failed && s != STATUS_NOT_FOUND && s != STATUS_NO_SPACE) {
+    if (s != x->failed && s != STATUS_NOT_FOUND && s != STATUS_NO_SPACE && s != STATUS_CLOSED) {
         log_error("event=shadow.failed message=MQ-SHADOW-FILE id=%s why=\"%s\"", x->id,
                   strange ? why : status_text(s));
         c->problem_until_ms = uv_now(c->spool->loop) + CAPTURE_PROBLEM_MS;
@@ -65,6 +65,7 @@ static void say_failure(struct capture *c, struct shadow *x, enum status s, cons
     x->failed = s;
     x->again_ms = uv_now(c->spool->loop) + CAPTURE_AGAIN_MS;
     c->full_until_ms = s == STATUS_NO_SPACE ? x->again_ms + CAPTURE_AGAIN_MS : c->full_until_ms;
+    c->mute_until_ms = s == STATUS_CLOSED ? x->again_ms + CAPTURE_AGAIN_MS : c->mute_until_ms;
 }
 
 static void end_job(struct job *j)
@@ -361,6 +362,11 @@ static void catch_up(struct capture *c)
 }
 
 /* ---- the owner ---- */
+
+bool capture_is_mute(const struct capture *c)
+{
+    return uv_now(c->spool->loop) < c->mute_until_ms || c->failed == STATUS_CLOSED;
+}
 
 enum status capture_remove(struct capture *c, const char *id)
 {

@@ -35,6 +35,7 @@ struct capture {
 
     unsigned jobs;
     uint64_t full_until_ms; /* a file has just found no room */
+    uint64_t mute_until_ms; /* the helper has just not answered for a file */
     uint64_t problem_until_ms;
     bool stopping;
     /* The log: */
@@ -67,6 +68,8 @@ void capture_tick(struct capture *c, const struct queue_feed *instance);
 /* Starts to make the shadow, unless the message has its file or is being captured. x->failed
  * reports a failure. */
 void capture_message(struct capture *c, struct shadow *x);
+/* True while the helper does not answer, so that no shadow can be made. */
+bool capture_is_mute(const struct capture *c);
 /* NO_MEMORY. */
 enum status capture_remove(struct capture *c, const char *id);
 /* Are messages still to be removed? */

@@ -7,9 +7,9 @@
 
 #include "mailhost/process/helper_client.h"
 
-void door_init(struct door *d, int helper)
+void door_init(struct door *d, int helper, int answer_s)
 {
-    *d = (struct door){.helper = helper, .worker = -1, .turn = PTHREAD_MUTEX_INITIALIZER};
+    *d = (struct door){.helper = helper, .worker = -1, .answer_s = answer_s, .turn = PTHREAD_MUTEX_INITIALIZER};
 }
 
 static void hang_up(struct door *d)
@@ -56,7 +56,7 @@ static enum status exchange(struct door *d, const struct door_order *o, int *out
 enum status door_ask(struct door *d, enum door_task task, const char *id, int *out_fd)
 {
     struct door_order o = {.task = task};
-    struct timeval wait = {.tv_sec = DOOR_ANSWER_S};
+    struct timeval wait = {.tv_sec = d->answer_s};
     snprintf(o.id, sizeof(o.id), "%s", id);
     pthread_mutex_lock(&d->turn);
     if (d->worker < 0) {

@@ -8,15 +8,17 @@
 
 #include "mailhost/helper/queue_door.h"
 
-#define DOOR_ANSWER_S 20
+#define DOOR_ANSWER_S 8 /* a sender waits for it */
+#define DOOR_LIST_S   20
 
 struct door {
     int helper; /* borrowed */
     int worker; /* -1: none */
+    int answer_s;
     pthread_mutex_t turn;
 };
 
-void door_init(struct door *d, int helper);
+void door_init(struct door *d, int helper, int answer_s);
 void door_deinit(struct door *d);
 /* id: "" for a task without one. *out_fd is the caller's; NULL for a task that passes none.
  * NOT_FOUND: there is no such file. UNREACHABLE: the socket of the milter is gone. CLOSED: the

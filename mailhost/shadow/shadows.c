@@ -36,10 +36,11 @@ static uint64_t earlier(uint64_t a, uint64_t b)
 
 /* ---- the 250 ---- */
 
-/* A spool that takes nothing counts as a silent partner. A file that we cannot read never does. */
+/* A spool that takes nothing, or a helper that does not answer, counts as a silent partner. A file
+ * that we cannot read never does. */
 enum shadows_verdict shadows_verdict(const struct verdict_facts *f)
 {
-    bool lonely = f->failed == STATUS_NO_SPACE || (f->synced && f->silent);
+    bool lonely = f->failed == STATUS_NO_SPACE || f->failed == STATUS_CLOSED || (f->synced && f->silent);
     if ((f->synced && f->mirrored) || (lonely && (f->may_be_alone || !f->requires))) {
         return SHADOWS_ACCEPT;
     }
@@ -56,14 +57,14 @@ static bool may_be_alone(const struct shadows *s)
 
 static bool wants_to_be_alone(const struct shadows *s)
 {
-    return mirror_is_silent(&s->mirror) || s->full_ms != 0;
+    return mirror_is_silent(&s->mirror) || s->unable_ms != 0;
 }
 
 static bool is_refused(const struct shadows *s)
 {
     return s->config->shadow == SHADOWS_REQUIRE && !may_be_alone(s) &&
            (s->mirror.silent_ms >= MIRROR_SILENT_MS + SHADOWS_QUORUM_MS ||
-            (s->full_ms != 0 && now_ms(s) >= s->full_ms + SHADOWS_QUORUM_MS));
+            (s->unable_ms != 0 && now_ms(s) >= s->unable_ms + SHADOWS_QUORUM_MS));
 }
 
 /* A message that is deferred here was never accepted, so nobody may replay it. */
@@ -80,10 +81,11 @@ static enum shadows_verdict judge_message(struct shadows *s, const char *id, uin
         x->asked_ms = now_ms(s);
         x->seen = s->capture.listings;
         x->seen_ms = wall_ms();
-        if (x->failed == OK) {
+        f.failed = x->size == 0 && capture_is_mute(&s->capture) ? STATUS_CLOSED : x->failed;
+        if (f.failed == OK) {
             capture_message(&s->capture, x);
+            f.failed = x->failed;
         }
-        f.failed = x->failed;
         f.synced = x->size > 0;
         f.mirrored = (x->flags & SHADOW_MIRRORED) != 0;
         f.late &= !f.requires || waited_ms >= SHADOWS_WAIT_MS ||
@@ -411,7 +413,7 @@ static void say_problems(struct shadows *s, const struct counts *c)
     const char *directory = s->config->state_directory;
     const char *partner = s->config->copies[COPY_PARTNER].store;
     const struct shadow *oldest = c->unprotected.oldest;
-    enum status disk = s->full_ms != 0 ? STATUS_NO_SPACE : s->spool.file.failed;
+    enum status disk = s->full ? STATUS_NO_SPACE : s->spool.file.failed;
     bool silent = mirror_is_silent(&s->mirror);
     set_problem(s, PROBLEM_SHADOW_SPOOL, "", disk != OK || s->spool.evicted_ms > s->spool.safe_ms,
                 (struct problem_facts){disk != OK ? CAUSE_NONE : CAUSE_FULL, {directory}, {disk}});
@@ -479,8 +481,9 @@ static void pass(struct shadows *s)
     replay_pass(&s->replay);
     release_given(s);
     spool_sweep(&s->spool);
-    bool full = now_ms(s) < s->capture.full_until_ms || spool_room(&s->spool, ROOM_BYTES) != OK;
-    s->full_ms = !full ? 0 : s->full_ms != 0 ? s->full_ms : now_ms(s);
+    s->full = now_ms(s) < s->capture.full_until_ms || spool_room(&s->spool, ROOM_BYTES) != OK;
+    bool is_able = !s->full && !capture_is_mute(&s->capture);
+    s->unable_ms = is_able ? 0 : s->unable_ms != 0 ? s->unable_ms : now_ms(s);
     struct counts c = count_all(s);
     look_for_edits(s);
     say_setup(s);
@@ -525,8 +528,8 @@ void shadows_tick(struct shadows *s)
 enum status shadows_open(struct shadows *s, struct error *e)
 {
     mq__host_shadows__init(&s->status);
-    door_init(&s->door, s->config->helper);
-    door_init(&s->capture.slow_door, s->config->helper);
+    door_init(&s->door, s->config->helper, DOOR_ANSWER_S);
+    door_init(&s->capture.slow_door, s->config->helper, DOOR_LIST_S);
     s->spool.loop = &s->loop->uv;
     s->spool.config = s->config;
     return spool_open(&s->spool, e);

@@ -59,7 +59,8 @@ struct shadows {
     /* Times are those of the loop, unless they say otherwise. */
     uint64_t pass_ms, stop_ms;
     uint64_t unsent;  /* shadows that the partner needs, and lacks */
-    uint64_t full_ms; /* since when the own spool takes nothing; 0: it does */
+    bool full; /* the own spool takes nothing */
+    uint64_t unable_ms; /* since when it is full, or the helper does not answer; 0: neither */
     uint64_t late_ms; /* when the last message was deferred for being late; 0: it was not */
     /* What the nodes have said: */
     uint64_t settings_ms, settings_version;

@@ -2,13 +2,16 @@
 
 `prefer` refuses nothing, and `require` never gives a 5xx. The count of unprotected mail is true.
 """
+import os
 import shutil
+import signal
 import smtplib
 import time
 
 import pytest
 
 from lib import shadows
+from lib.lab import run
 from lib.shadows import LATER, REMOTE, answer_to, said_by
 from lib.wait import TIMEOUT_SECONDS, eventually
 
@@ -134,3 +137,19 @@ def test_a_large_message_passes_a_slow_link(sites, beijing, shanghai, link, ledg
     with smtplib.SMTP("127.0.0.1", beijing.smtp_port, "client.test", TIMEOUT_SECONDS) as smtp:
         smtp.sendmail("sender@ledger.test", LATER, text)
     assert len(list(shadows.spool_of(shanghai).glob("partner.*"))) == 1
+
+
+@pytest.mark.seconds(45)
+def test_a_host_whose_helper_hangs_goes_on_alone(sites, beijing, cluster, ledger, full):
+    outside = shadows.start(sites, ledger, full, mode="manual")
+    helper = int(run("pgrep", "-x", "-P", beijing.feed.pid, "mailfeed-helper").stdout)
+    os.killpg(helper, signal.SIGSTOP)
+    try:
+        began = time.monotonic()
+        eventually(lambda: outside.gets_mail(LATER, at=beijing))
+        assert not full or time.monotonic() - began <= 15
+        eventually(lambda: cluster.ask("status")["accepted_mail"]["state"], equals="gaps")
+    finally:
+        os.killpg(helper, signal.SIGCONT)
+    shadows.wait_until_protected(cluster)
+    assert said_by(sites.shanghai)["of_partner"] >= 1

@@ -23,6 +23,9 @@ static void require_accepts_with_two_shadows_or_when_it_may_be_alone(void)
     CHECK_EQ(VERDICT(.requires = true, .late = true), SHADOWS_DEFER);
     CHECK_EQ(VERDICT(.requires = true, .failed = STATUS_NO_SPACE, .may_be_alone = true),
              SHADOWS_ACCEPT);
+    CHECK_EQ(VERDICT(.requires = true, .failed = STATUS_CLOSED), SHADOWS_WAIT);
+    CHECK_EQ(VERDICT(.requires = true, .failed = STATUS_CLOSED, .may_be_alone = true),
+             SHADOWS_ACCEPT);
     CHECK_EQ(VERDICT(.requires = true, .failed = STATUS_WRONG_FORMAT, .may_be_alone = true),
              SHADOWS_DEFER);
 }
