@@ -77,8 +77,9 @@ const struct cluster_setting cluster_setting_rows[] = {
          "failover", "max_lag", S, lag_max_ms, "1m", 1000, 365ull * 86400000,
          "a user does not move by itself if the copy was further behind when the home failed"),
      "such a user has no mail until you run clusterctl failover, or the home is back", false},
-    {SETTING_DURATION("failover", "interval_min", S, interval_min_ms, "60m", 0, 365ull * 86400000,
-                      "least time between two automatic failovers of a pair, unless a host is dead"),
+    {SETTING_DURATION(
+         "failover", "interval_min", S, interval_min_ms, "60m", 0, 365ull * 86400000,
+         "least time between two automatic failovers of a pair, unless a host is dead"),
      "for so long after a failover, users move only from a host that is silent for a minute",
      false},
     {SETTING_DURATION("failover", "return_after", S, return_after_ms, SETTING_NEVER, 1000,

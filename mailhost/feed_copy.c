@@ -718,7 +718,7 @@ void feed_copy_tick(struct feed *f)
     probes_tick(&f->probes, lease_is_withheld(&f->lease));
     tick_lease(f);
     serving_tick(&f->serving, serving_state(f));
-    /* The wait lets a short failover end. It also shows that this host is no longer the lost one. */
+    /* The wait lets a short failover end, and shows that this host is no longer the lost one. */
     if (f->state == FEED_RUNS && serving_state(f) == SERVING_YES &&
         lease_plan_quorum_ms(&f->lease.state, clock_boot_ms()) >= HOST_LEASE_MS) {
         reclaim_tick(&f->reclaim);

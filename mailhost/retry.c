@@ -10,9 +10,9 @@ bool retry_is_local(const char *reason, const char *address)
 {
     const char *at = strchr(reason, '[');
     size_t n = at != NULL ? strcspn(++at, "]") : 0;
-    return n > 0 && (memchr(at, '/', n) != NULL || strncmp(at, "127.", 4) == 0 ||
-                     strncmp(at, "::1]", 4) == 0 ||
-                     (n == strlen(address) && strncmp(at, address, n) == 0));
+    return n > 0 &&
+           (memchr(at, '/', n) != NULL || strncmp(at, "127.", 4) == 0 ||
+            strncmp(at, "::1]", 4) == 0 || (n == strlen(address) && strncmp(at, address, n) == 0));
 }
 
 static bool on_item(struct postqueue *p, const struct postqueue_item *item)
@@ -26,8 +26,8 @@ static bool on_item(struct postqueue *p, const struct postqueue_item *item)
         may_arrive = retry_is_local(item->recipients[i].reply, address) &&
                      (u == NULL || !(u->home.closed || u->paused));
     }
-    bool waits = item->state != MQ__QUEUE_ITEM__STATE__ACTIVE &&
-                 item->state != MQ__QUEUE_ITEM__STATE__HOLD;
+    bool waits =
+        item->state != MQ__QUEUE_ITEM__STATE__ACTIVE && item->state != MQ__QUEUE_ITEM__STATE__HOLD;
     if (may_arrive && waits && r->ids.size < RETRY_MESSAGES_MAX * ID_SIZE) {
         (void)buffer_append(&r->ids, item->id, ID_SIZE);
     }

@@ -82,10 +82,10 @@ struct routes {
     bool tries;
     unsigned trial_failures;
     uint64_t trial_ms, count_ms;
-    unsigned searches; /* that the count under way has begun */
-    uint64_t unrouted; /* users without a line */
+    unsigned searches;  /* that the count under way has begun */
+    uint64_t unrouted;  /* users without a line */
     uint64_t opened_ms; /* when a move last ended, or was given up; 0: never */
-    uint64_t split_ms; /* when this store last took mail of another home */
+    uint64_t split_ms;  /* when this store last took mail of another home */
     bool stopping;
 };
 

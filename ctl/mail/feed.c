@@ -29,7 +29,8 @@ static json_t *shadows_json(const Mq__HostShadows *h)
                            "unprotected", json_count(h->unprotected), "protected_up_to",
                            json_time(h->protected_ms), "own", json_count(h->own), "of_partner",
                            json_count(h->of_partner), "bytes", json_count(h->bytes), "raw_bytes",
-                           json_count(h->raw_bytes), "replays_left", json_count(h->replays_left), "deferrals", json_count(h->deferrals));
+                           json_count(h->raw_bytes), "replays_left", json_count(h->replays_left),
+                           "deferrals", json_count(h->deferrals));
 }
 
 static json_t *feed_json(const Mq__FeedView *feed)

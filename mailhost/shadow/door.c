@@ -9,7 +9,8 @@
 
 void door_init(struct door *d, int helper, int answer_s)
 {
-    *d = (struct door){.helper = helper, .worker = -1, .answer_s = answer_s, .turn = PTHREAD_MUTEX_INITIALIZER};
+    *d = (struct door){
+        .helper = helper, .worker = -1, .answer_s = answer_s, .turn = PTHREAD_MUTEX_INITIALIZER};
 }
 
 static void hang_up(struct door *d)

@@ -33,13 +33,13 @@ enum outcome {
     OUTCOME_SENT,   /* to a foreign host, or on under an ID with a shadow */
     OUTCOME_BOUNCED,
     OUTCOME_STORED, /* by Dovecot's LMTP */
-    OUTCOME_FOUND, /* by a takeover, in the mailbox */
+    OUTCOME_FOUND,  /* by a takeover, in the mailbox */
     OUTCOME_REPLAYED,
     OUTCOMES
 };
 
-/* Of one recipient. local(8) expands /etc/aliases and .forward at delivery, so the file may lack the
- * address. The address "" stands for all to whom local(8) has forwarded under a new queue ID. */
+/* Of one recipient. local(8) expands /etc/aliases and .forward at delivery, so the file may lack
+ * the address. "" stands for all to whom local(8) has forwarded under a new queue ID. */
 struct note {
     char *address;
     uint64_t at_ms;
@@ -87,7 +87,7 @@ struct shadow {
     /* For replay.h: */
     bool loaded, replays;
     bool alias_lacks; /* an address that the file lacks may not have got the message */
-    uint64_t judged; /* spool->version at which nothing was left to do */
+    uint64_t judged;  /* spool->version at which nothing was left to do */
 };
 
 /* The form in which notes have the address of a queue file, or that of the log, which is quoted. */

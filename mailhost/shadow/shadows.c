@@ -40,7 +40,8 @@ static uint64_t earlier(uint64_t a, uint64_t b)
  * that we cannot read never does. */
 enum shadows_verdict shadows_verdict(const struct verdict_facts *f)
 {
-    bool lonely = f->failed == STATUS_NO_SPACE || f->failed == STATUS_CLOSED || (f->synced && f->silent);
+    bool lonely =
+        f->failed == STATUS_NO_SPACE || f->failed == STATUS_CLOSED || (f->synced && f->silent);
     if ((f->synced && f->mirrored) || (lonely && (f->may_be_alone || !f->requires))) {
         return SHADOWS_ACCEPT;
     }

@@ -16,13 +16,13 @@
 #include "mailhost/shadow/replay.h"
 
 #define SHADOWS_PASS_MS    500u
-#define SHADOWS_ANSWER_MS  25000u /* for a message; with `require`, from its last progress */
+#define SHADOWS_ANSWER_MS  25000u  /* for a message; with `require`, from its last progress */
 #define SHADOWS_WAIT_MS    540000u /* in all; a sender gives up after 10 minutes (RFC 5321) */
-#define SHADOWS_QUORUM_MS  2000u  /* a client waits so long for the quorum */
-#define SHADOWS_ASK_MS     300u   /* between two questions to the quorum */
-#define SHADOWS_CHECK_MS   60000u /* between two looks at the settings of Postfix */
-#define SHADOWS_RECHECK_MS 5000u  /* instead, while they do not fit */
-#define SHADOWS_CLEAR_MS   60000u /* at most, until Postfix may start */
+#define SHADOWS_QUORUM_MS  2000u   /* a client waits so long for the quorum */
+#define SHADOWS_ASK_MS     300u    /* between two questions to the quorum */
+#define SHADOWS_CHECK_MS   60000u  /* between two looks at the settings of Postfix */
+#define SHADOWS_RECHECK_MS 5000u   /* instead, while they do not fit */
+#define SHADOWS_CLEAR_MS   60000u  /* at most, until Postfix may start */
 #define SHADOWS_STOP_MS    3000u
 
 struct verdict_facts {
@@ -58,10 +58,10 @@ struct shadows {
     Mq__HostShadows status;
     /* Times are those of the loop, unless they say otherwise. */
     uint64_t pass_ms, stop_ms;
-    uint64_t unsent;  /* shadows that the partner needs, and lacks */
-    bool full; /* the own spool takes nothing */
+    uint64_t unsent;    /* shadows that the partner needs, and lacks */
+    bool full;          /* the own spool takes nothing */
     uint64_t unable_ms; /* since when it is full, or the helper does not answer; 0: neither */
-    uint64_t late_ms; /* when the last message was deferred for being late; 0: it was not */
+    uint64_t late_ms;   /* when the last message was deferred for being late; 0: it was not */
     /* What the nodes have said: */
     uint64_t settings_ms, settings_version;
     struct queue_order own_order, partner_order;
