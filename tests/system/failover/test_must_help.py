@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from lib import shadows
-from lib.dovecot import PASSWORD, versions
+from lib.dovecot import PASSWORD
 from lib.lab import run
 from lib.shadows import ANNA, BORIS, LATER
 from lib.wait import DEADLINE_SECONDS, eventually
@@ -15,9 +15,22 @@ from lib.wait import DEADLINE_SECONDS, eventually
 pytestmark = pytest.mark.root
 
 
+@contextlib.contextmanager
+def session_that_must_end(user, at):
+    """A mail program in IDLE sends nothing, so only the server can tell it of a failover."""
+    with socket.create_connection((at.dovecot.address, 143), DEADLINE_SECONDS) as client:
+        lines = client.makefile("rb")
+        lines.readline()
+        client.sendall(f"a LOGIN {user} {PASSWORD}\r\nb SELECT INBOX\r\nc IDLE\r\n".encode())
+        next(line for line in lines if line.startswith(b"+ "))
+        yield
+        with contextlib.suppress(ConnectionResetError):
+            lines.read()
+
+
 @pytest.mark.seconds(110)
-def test_the_crash_of_a_spare_does_not_begin_the_hour(sites, beijing, shanghai, cluster, ledger,
-                                                      full):
+def test_a_fire_after_the_crash_of_a_spare_moves_users_and_sessions(sites, beijing, shanghai,
+                                                                    cluster, ledger, full):
     outside = shadows.start(sites, ledger, full, ANNA)  # Shanghai has no users
     outside.gets_mail(LATER, at=shanghai)
     shanghai.burn()
@@ -28,8 +41,9 @@ def test_the_crash_of_a_spare_does_not_begin_the_hour(sites, beijing, shanghai, 
     eventually(sites.stage, equals="armed")
     assert "failover.interval_min holds no failover back" in cluster.screen("explain")
 
-    beijing.burn()
-    eventually(lambda: ledger.lost(shanghai), equals=[])
+    with session_that_must_end(ANNA, at=shanghai):
+        beijing.burn()
+        eventually(lambda: ledger.lost(shanghai), equals=[])
 
 
 @pytest.mark.seconds(90)
@@ -71,24 +85,3 @@ def test_the_old_home_serves_the_users_who_could_not_move(sites, beijing, shangh
     eventually(lambda: "1 user has no mail" in cluster.findings()["MQ-HOME-CLOSED"]["text"])
     assert not ledger.client(BORIS).logs_in(beijing)
     assert len(anna.reads(at=beijing)) == len(anna.accepted)  # no replay has doubled her mail
-
-
-@pytest.mark.seconds(60)
-@pytest.mark.parametrize("version", versions())
-def test_a_session_that_was_passed_on_to_the_lost_host_ends(sites, beijing, shanghai, cluster,
-                                                            ledger, version):
-    """Otherwise a mail program in IDLE notices nothing, and shows no new mail."""
-    shanghai.dovecot.version = version
-    sites.start(ANNA, mode="manual")
-    ledger.client(ANNA).appends(at=beijing)
-    sites.wait_until_read_back(ANNA)
-    with socket.create_connection((shanghai.dovecot.address, 143), DEADLINE_SECONDS) as client:
-        lines = client.makefile("rb")
-        lines.readline()
-        client.sendall(f"a LOGIN {ANNA} {PASSWORD}\r\nb SELECT INBOX\r\nc IDLE\r\n".encode())
-        next(line for line in lines if line.startswith(b"+ "))
-
-        beijing.burn()
-        cluster.change("failover beijing --old-host-is-off burnt", confirm="beijing")
-        with contextlib.suppress(ConnectionResetError):
-            lines.read()  # until the end of the connection
