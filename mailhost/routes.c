@@ -8,7 +8,6 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "mailhost/dovecot/doveadm.h"
-#include "mailhost/helper/drain.h"
 #include "mailhost/helper/map.h"
 
 static bool has_map(const struct routes *r)
@@ -88,7 +87,7 @@ void routes_touch(struct routes *r, struct home_user *u)
     u->route.kept_out = is_kept_out(r, u);
     if (is_routing(r) && u->fails_over && strcmp(u->home.store, r->config->store) != 0) {
         r->lost_user = u;
-        memcpy(r->lost_store, u->home.store, sizeof(r->lost_store));
+        r->lost_host = feed_config_route(r->config, u->home.store);
     }
 }
 
@@ -177,9 +176,11 @@ static void failed(struct routes *r, struct routes_errand *x)
 static void ask(struct routes *r, struct routes_errand *x, enum doveadm_ask question,
                 struct lines l)
 {
+    const struct route_host *lost = r->lost_asked != NULL ? r->lost_host : NULL;
     x->version = r->version;
     if (l.out == NULL || fflush(l.out) != 0 || ferror(l.out) ||
-        doveadm_start_map(&x->child, r->loop, r->config, question, r->mode, fileno(l.out)) != OK) {
+        doveadm_start_map(&x->child, r->loop, r->config, question, r->mode, lost, fileno(l.out)) !=
+            OK) {
         failed(r, x);
     }
     if (l.out != NULL) {
@@ -353,9 +354,6 @@ static void drain(struct routes *r)
         return;
     }
     struct lines l = open_lines(r);
-    if (l.out != NULL && r->lost_asked != NULL) {
-        fprintf(l.out, "%c%s\n", DRAIN_LOST, r->lost_store);
-    }
     list_each(at, &r->asked)
     {
         if (l.out != NULL) {

@@ -71,7 +71,7 @@ struct routes {
     /* The last user whom a failover has taken from another store. Dovecot may have passed sessions
      * on to that store. NULL: they are ended. */
     const struct home_user *lost_user, *lost_asked;
-    char lost_store[NAME_MAX_BYTES + 1];
+    const struct route_host *lost_host;
     struct routes_errand writer, drainer;
     struct routes_claim claims[HOMES_QUESTIONS_MAX];
     struct buffer busy; /* the answer of the drainer */

@@ -108,7 +108,7 @@ static bool question_valid(const struct feed_config *f, const struct doveadm_que
            memchr(q->user, '\0', sizeof(q->user)) != NULL &&
            memchr(q->names.prefix, '\0', sizeof(q->names.prefix)) != NULL &&
            memchr(q->names.store, '\0', sizeof(q->names.store)) != NULL &&
-           (q->ask < DOVEADM_MAP_HOMES || f->routes_n > 0) &&
+           (q->ask < DOVEADM_MAP_HOMES || f->routes_n > 0) && q->lost <= f->routes_n &&
            (questions[q->ask].user ? doveadm_user_allowed(f, q->user) : q->user[0] == '\0');
 }
 

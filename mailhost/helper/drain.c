@@ -80,33 +80,34 @@ bool drain_kick(struct doveadm_server *s)
     return true;
 }
 
-/* Dovecot 2.3 knows the destination by its name, and 2.4 by its address. */
-static bool kick_passed_on(struct doveadm_server *s, const struct route_host *to, bool is_2_3)
+/* Dovecot 2.3 knows the destination by its name, and 2.4 by its address. A failure must not keep
+ * a switchover waiting. */
+static void kick_passed_on(struct doveadm_server *s, const struct route_host *to, bool is_2_3)
 {
     char said[256];
-    return doveadm_server_spawn(s, WORDS("proxy", "kick", "-h", is_2_3 ? to->name : to->address),
-                                STDOUT_FILENO, said, sizeof(said));
+    (void)doveadm_server_spawn(s, WORDS("proxy", "kick", "-h", is_2_3 ? to->name : to->address),
+                               STDOUT_FILENO, said, sizeof(said));
 }
 
 /* The process ends after this call, so nothing is freed. */
-bool drain_users(struct doveadm_server *s, FILE *users, FILE *out)
+bool drain_users(struct doveadm_server *s, FILE *users, const struct route_host *lost, FILE *out)
 {
     char name[USER_NAME_MAX + 2];
-    const struct route_host *lost = NULL;
     void *wanted = NULL;
     unsigned kicks = 0;
     while (fgets(name, sizeof(name), users) != NULL) {
         name[strcspn(name, "\n")] = '\0';
-        if (name[0] == DRAIN_LOST) {
-            lost = feed_config_route(s->config, name + 1);
-        } else if (!add_name(&wanted, name)) {
+        if (!add_name(&wanted, name)) {
             return false;
         }
     }
     char *rest, *line;
     bool is_2_3;
-    if (!who(s, NULL, &rest, &is_2_3) || (lost != NULL && !kick_passed_on(s, lost, is_2_3))) {
+    if (!who(s, NULL, &rest, &is_2_3)) {
         return false;
+    }
+    if (lost != NULL) {
+        kick_passed_on(s, lost, is_2_3);
     }
     for (struct session x; (line = strsep(&rest, "\n")) != NULL;) {
         if (!parse(line, &x) || tfind(x.user, &wanted, by_name) == NULL) {

@@ -12,12 +12,11 @@
 #include "mailhost/helper/doveadm_server.h"
 
 #define DRAIN_KICKS_MAX 32u /* in one call; the next call ends the others */
-#define DRAIN_LOST      '\t'
 
 /* users: a name on each line. `out` gets a line for each session that one of them still had.
- * One line may have DRAIN_LOST and a store instead. All sessions that this host has passed on to
- * that store then end, because a burnt host ends none. false: it is not known who has sessions. */
-bool drain_users(struct doveadm_server *s, FILE *users, FILE *out);
+ * lost: may be NULL. All sessions that were passed on to this host end, because a burnt host ends
+ * none. false: it is not known who has sessions. */
+bool drain_users(struct doveadm_server *s, FILE *users, const struct route_host *lost, FILE *out);
 /* Kicks each session that s->user has now, once. The user may log in again at once. false: s->why
  * says what failed. */
 bool drain_kick(struct doveadm_server *s);

@@ -141,7 +141,8 @@ static int ask_server(const struct order *o, const struct feed_config *config)
     s.leave = leave;
     if (o->q.ask == DOVEADM_DRAIN) {
         FILE *users = open_file(), *out = fdopen(STDOUT_FILENO, "w");
-        return users != NULL && out != NULL && drain_users(&s, users, out) ? 0 : EXIT_FAILED;
+        const struct route_host *lost = o->q.lost != 0 ? &config->routes[o->q.lost - 1] : NULL;
+        return users != NULL && out != NULL && drain_users(&s, users, lost, out) ? 0 : EXIT_FAILED;
     }
     if (o->q.ask == DOVEADM_KEPT) {
         dprintf(STDOUT_FILENO, "%s", doveadm_server_keeps(&s) ? "yes\n" : "");

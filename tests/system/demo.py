@@ -23,6 +23,7 @@ from lib.dovecot import PASSWORD, versions
 from lib.front_end import FrontEnd
 from lib.lab import Lab, run
 from lib.ledger import Ledger
+from lib.routing import with_many_logins
 from lib.shadows import wait_until_protected
 from lib.sites import Sites
 from lib.wait import eventually
@@ -55,7 +56,7 @@ class Demo:
             del site.feed.settings["feed.lease_ttl"]  # a short timer of the tests
         self.lab.routed_sweep_interval = "10s"
         self.sites.start(*self.users, format="maildir", postfix=True, mode="auto",
-                         shadow="require")
+                         shadow="require", dovecot=with_many_logins)
         for site in self.sites:
             eventually(lambda: self.cluster.ctl(f"queue assign {site.feed.name} mail-{site.name}"))
         self.door = FrontEnd(self.sites)

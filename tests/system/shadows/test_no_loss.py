@@ -93,7 +93,7 @@ def test_mail_for_a_namesake_at_a_foreign_domain(sites, beijing, shanghai, clust
             f"inline:{{ {{{ANNA} = {ANNA}, anna@later.test}} }}")
     outside = shadows.start(sites, ledger, full, "anna", "chen")
     send(ledger, filters[shanghai], LATER, LATER)  # pipe(8) logs "sent" for that domain
-    ledger.client("anna").accepted.add(send(ledger, filters[beijing], ANNA, "anna"))
+    ledger.client("anna").accepted.add(send(ledger, filters[beijing], ANNA, ANNA))
     eventually(lambda: ledger.lost(beijing), equals=[])
     delivered = time.time()
     sites.wait_until_equal("anna")
