@@ -352,8 +352,13 @@ static enum status try_routing(struct configure *c, struct error *e)
 
 static enum status finish_routing(struct configure *c, enum configure_mode mode, struct error *e)
 {
-    printf("LMTP has no login. Let only mail hosts reach port %u of %s.\n", MAP_LMTP_PORT,
-           feed_config_route(c->config, c->config->store)->address);
+    const char *own = feed_config_route(c->config, c->config->store)->address;
+    if (c->config->lmtp_clients.n == 0 && route_settings_listens(&c->before.routing, own)) {
+        printf(
+            "Your own LMTP listener at port %u of %s takes mail from anybody, as before. To let "
+            "only the mail hosts in, set [routing] lmtp_clients = %s, and add its other clients.\n",
+            MAP_LMTP_PORT, own, own);
+    }
     if (!c->before.routing.login_limits) {
         printf(
             "WARNING: this Dovecot takes only 100 IMAP sessions with TLS, or of users who live "

@@ -127,6 +127,10 @@ const struct setting feed_config_table[] = {
         "this mail host and those of its copies, each as STORE=NAME@ADDRESS: the name in "
         "the certificate of its Dovecot, and its IPv4 address. Run mailfeed configure after "
         "a change; default: this host does not route"),
+    SETTING_LIST("routing", "lmtp_clients", FEED, lmtp_clients, "",
+                 "IPv4 addresses that may deliver to port 24 besides the mail hosts. With this "
+                 "setting, a listener of your own at that port also defers all others. Run "
+                 "mailfeed configure after a change"),
     SETTING_STRING("routing", "ca", FEED, route_ca, "/etc/ssl/certs/ca-certificates.crt",
                    "the CAs with which Dovecot checks the certificates of these hosts (PEM)"),
     SETTING_BOOLEAN("routing", "nat", FEED, route_nat, "no",
@@ -351,6 +355,12 @@ static enum status check_routing(struct feed_config *c, struct error *e)
                                  "[routing] hosts: '%s' needs a store and an address of its own",
                                  item);
             }
+        }
+    }
+    for (unsigned i = 0; i < c->lmtp_clients.n; i++) {
+        if (inet_pton(AF_INET, c->lmtp_clients.items[i], &(struct in_addr){0}) != 1) {
+            return error_set(e, STATUS_INVALID, "[routing] lmtp_clients: '%s' is no IPv4 address",
+                             c->lmtp_clients.items[i]);
         }
     }
     enum status s = check_path("[routing] ca", c->route_ca, e);

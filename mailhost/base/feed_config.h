@@ -77,6 +77,7 @@ struct feed_config {
     struct setting_list route_hosts;
     struct route_host routes[ROUTE_HOSTS_MAX]; /* its parts; none, or at least two */
     unsigned routes_n;
+    struct setting_list lmtp_clients; /* IPv4 addresses */
     char route_ca[FEED_PATH_MAX], map_directory[FEED_PATH_MAX];
     bool route_nat; /* Dovecot cannot bind the address of its host */
     char guard_socket[100];

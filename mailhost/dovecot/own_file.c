@@ -214,6 +214,26 @@ static void add_lookup(const struct routing *r, const char *name, const char *fi
     }
 }
 
+/* A listener of the administrator may have clients that we do not know. So only our own address is
+ * guarded, until [routing] lmtp_clients names them. A container has another address than its host,
+ * so the key then has that of the host as a constant. */
+static void add_callers(const struct routing *r, const struct route_settings *now)
+{
+    const struct feed_config *c = r->config;
+    const char *own = feed_config_route(c, c->store)->address;
+    bool old = r->version == 203, all = c->lmtp_clients.n > 0;
+    char key[160];
+    if (!all && route_settings_listens(now, own)) {
+        return;
+    }
+    const char *dialed = old ? "%{real_lip}" : "%{real_local_ip}";
+    add_lookup(r, "from", MAP_CALLERS, old ? "from/%{real_rip}" : "from/%{real_remote_ip}");
+    snprintf(key, sizeof(key), "to/%s/%s", all ? own : dialed,
+             old ? "%{real_lport}/%{passdb:" MAP_CALLER_FIELD "}"
+                 : "%{real_local_port}/%{passdb:" MAP_CALLER_FIELD " | default}");
+    add_lookup(r, "to", MAP_CALLERS, key);
+}
+
 /* The last lookup changes nothing. Without it, Dovecot's auth cache would keep our fields with the
  * entry of a later passdb, and so an old home. */
 static void add_protocol(const struct routing *r, const struct route_settings *now)
@@ -231,6 +251,9 @@ static void add_protocol(const struct routing *r, const struct route_settings *n
                      ? "  lmtp_user_concurrency_limit = " ROUTE_DELIVERIES_MAX "\n"
                      : "");
     add_start(r);
+    if (lmtp) {
+        add_callers(r, now);
+    }
     add_lookup(r, MAP_HOMES, MAP_HOMES, "%{user}");
     add_lookup(r, MAP_MOVES, MAP_MOVES, "%{user}");
     if (lmtp) {

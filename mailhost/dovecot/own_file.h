@@ -6,6 +6,7 @@
  *   retention  What doveadm-server deletes moves to the namespace KEPT_PREFIX. No quota holds
  *              there, because Dovecot panics when `doveadm copy` passes a quota.
  *   routing    Only with [routing] hosts: each protocol asks the map (mailhost/helper/map.h).
+ *              LMTP first asks it whether the caller is a mail host.
  *
  * Retention is switched on by options of doveadm-server, and not by settings. An option also beats
  * the userdb, and it leaves the administrator's own doveadm commands as they were. */

@@ -2,8 +2,10 @@
  * fields, and asks the next passdb. No setting of `result_success` changes that. */
 #include "mailhost/helper/map.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -219,6 +221,54 @@ enum failover_mode map_mode(const struct feed_config *c)
     return observes ? MODE_OBSERVE : MODE_MANUAL;
 }
 
+/* ---- callers ---- */
+
+/* Dovecot logs an error for a key that stands twice. */
+static void add_caller(struct text *t, const char *address)
+{
+    char line[FIELDS_MAX];
+    text_format(line, sizeof(line), "\nfrom/%s" GOES_ON " " MAP_CALLER_FIELD "=known", address);
+    if (fflush(t->out) == 0 && strstr(t->data, line) == NULL) {
+        fputs(line, t->out);
+    }
+}
+
+/* Each address of this host counts, because Postfix may dial from any of them. The first line ends
+ * the lookup of an unknown caller before a name is looked at, so all names get the same 451. */
+static enum status write_callers(const struct feed_config *c, struct error *e)
+{
+    char address[ROUTE_ADDRESS_SIZE];
+    struct ifaddrs *own;
+    struct text t = {0};
+    if (getifaddrs(&own) != 0) {
+        return error_set(e, STATUS_IO, "cannot list the addresses of this host: %s",
+                         strerror(errno));
+    }
+    if ((t.out = open_memstream(&t.data, &t.size)) == NULL) {
+        goto out;
+    }
+    fprintf(t.out,
+            "to/%s/%u/" ENDS "proxy=yes host=caller-is-no-mail-host.invalid hostip=" MAP_NOWHERE
+            " proxy_timeout=1",
+            feed_config_route(c, c->store)->address, MAP_LMTP_PORT);
+    for (const struct ifaddrs *a = own; a != NULL; a = a->ifa_next) {
+        const struct sockaddr_in *at = (const void *)a->ifa_addr;
+        if (at != NULL && at->sin_family == AF_INET) {
+            add_caller(&t, inet_ntop(AF_INET, &at->sin_addr, address, sizeof(address)));
+        }
+    }
+    for (unsigned i = 0; i < c->routes_n; i++) {
+        add_caller(&t, c->routes[i].address);
+    }
+    for (unsigned i = 0; i < c->lmtp_clients.n; i++) {
+        add_caller(&t, c->lmtp_clients.items[i]);
+    }
+    fputs("\n", t.out);
+out:
+    freeifaddrs(own);
+    return put(c, MAP_CALLERS, &t, e);
+}
+
 /* ---- the directory ---- */
 
 /* New files get the group of a directory with S_ISGID. */
@@ -245,8 +295,8 @@ enum status map_create(const struct feed_config *c, gid_t group, struct error *e
          s == OK && *name != NULL; name++) {
         s = access(path_of(c, *name, path), F_OK) == 0 ? OK : map_write_users(c, *name, NULL, e);
     }
-    return s == OK ? map_write_routes(c, c->store, mode != MODE_UNKNOWN ? mode : MODE_OBSERVE, e)
-                   : s;
+    s = s == OK ? map_write_routes(c, c->store, mode != MODE_UNKNOWN ? mode : MODE_OBSERVE, e) : s;
+    return s == OK ? write_callers(c, e) : s;
 }
 
 void map_remove(const struct feed_config *c)
@@ -255,6 +305,7 @@ void map_remove(const struct feed_config *c)
     if (unlink(path_of(c, MAP_ROUTES, path)) == 0) { /* else the directory may not be ours */
         unlink(path_of(c, MAP_HOMES, path));
         unlink(path_of(c, MAP_MOVES, path));
+        unlink(path_of(c, MAP_CALLERS, path));
         unlink(path_of(c, "new", path));
         rmdir(c->map_directory);
     }

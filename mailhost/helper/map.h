@@ -1,4 +1,4 @@
-/* The map: three passwd-files from which Dovecot learns where a user is served. Our own file in
+/* The map: four passwd-files from which Dovecot learns where a user is served. Our own file in
  * Dovecot's conf.d names them (mailhost/dovecot/own_file.h). Only root writes them, from fixed
  * patterns. The feed gives pairs of user and store, and all addresses come from [routing] hosts.
  *
@@ -7,6 +7,8 @@
  *   moves    the same for users who have changed since then. It overrides `homes`
  *   routes   what each store means on this host: serve here, proxy, or fail for now. In the mode
  *            `observe` each of them means "serve here"
+ *   callers  the addresses from which LMTP takes mail at MAP_LMTP_PORT. Only `mailfeed configure`
+ *            writes it, because the helper cannot see the addresses of this host
  *
  * Dovecot begins each lookup with a proxy to MAP_NOWHERE, and only a line in `routes` takes that
  * away. So a missing file defers mail, and never lets a user into a stale copy. No line lets
@@ -22,10 +24,12 @@
 #include "mailhost/base/feed_config.h"
 #include "proto/states.h"
 
-#define MAP_HOMES  "homes"
-#define MAP_MOVES  "moves"
-#define MAP_ROUTES "routes"
-#define MAP_FIELD  "mailquorum" /* of a passdb lookup; it has the store */
+#define MAP_HOMES        "homes"
+#define MAP_MOVES        "moves"
+#define MAP_ROUTES       "routes"
+#define MAP_CALLERS      "callers"
+#define MAP_FIELD        "mailquorum"        /* of a passdb lookup; it has the store */
+#define MAP_CALLER_FIELD MAP_FIELD "_caller" /* only a lookup for a known caller has it */
 /* These stand in the place of a store. The name of a store has no underscore. */
 #define MAP_MOVING  "_moving"
 #define MAP_UNKNOWN "_unknown" /* the user has no line */
@@ -53,8 +57,8 @@ enum status map_write_routes(const struct feed_config *c, const char *own, enum 
                              struct error *e);
 /* The mode in MAP_ROUTES. MODE_UNKNOWN: there is no such file. */
 enum failover_mode map_mode(const struct feed_config *c);
-/* Makes the directory, and the files that are missing, for the mode `observe`. Only root and
- * `group` may read them. IO, or the errors above. */
+/* Makes the directory, and the files that are missing, for the mode `observe`. It always
+ * writes MAP_CALLERS. Only root and `group` may read the files. IO, or the errors above. */
 enum status map_create(const struct feed_config *c, gid_t group, struct error *e);
 /* Removes the files, and the directory if it is empty then. */
 void map_remove(const struct feed_config *c);

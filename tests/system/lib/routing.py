@@ -77,6 +77,11 @@ def with_many_logins(dovecot):
     return f"service imap-login {{\n  {setting[dovecot.version]}\n}}"
 
 
+def without_listener(dovecot):
+    """As in the quickstart, `mailfeed configure` then opens port 24."""
+    return "service lmtp {\n  inet_listener lmtp {\n    port = 0\n  }\n}"
+
+
 def is_in_force(site, mode):
     """Dovecot looks at its files once a second."""
     routes = site.dovecot.dir / "map/routes"
