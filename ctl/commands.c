@@ -243,7 +243,8 @@ const struct command commands[] = {
      .text =
          "It polls the cluster, and answers from memory: the console at /, metrics at /metrics, "
          "and JSON below /v1/. It changes nothing, and runs only with the certificate of a "
-         "viewer. It listens at 127.0.0.1:7480. Any other address needs TLS, and a password or "
+         "viewer. It listens at 127.0.0.1:7480, and its password there is the sha256sum of its key "
+         "file. The metrics need none. Any other address needs TLS, and a password or "
          "certificates for its clients: see [serve] in clusterctl.conf(5). The unit "
          "mailquorum-console runs it.",
      .examples = {{"serve --config /etc/mailquorum/console.conf", "as the unit does"}},

@@ -29,7 +29,8 @@ static const struct setting rows[] = {
                    "key of this certificate, readable by its owner only"),
     SETTING_STRING("serve", "password_file", struct ctl_config, serve.password_file, "",
                    "file with the password of all clients, of at least 16 characters, and readable "
-                   "by its owner only"),
+                   "by its owner only; default: the password is the sha256sum of [tls] key, and "
+                   "the metrics need none"),
     SETTING_STRING(
         "serve", "client_ca", struct ctl_config, serve.client_ca, "",
         "a client with a certificate of this CA needs no password; not the cluster's CA"),

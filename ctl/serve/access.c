@@ -8,6 +8,8 @@
 
 #include "base/address.h"
 #include "base/disk.h"
+#include "ctl/output/screen.h"
+#include "proto/tls_digest.h"
 #include "proto/tls_foreign.h"
 #include "proto/tls_key_file.h"
 
@@ -36,6 +38,20 @@ static enum status read_password(struct access *a, const char *path, struct erro
                            path, ACCESS_PASSWORD_BYTES_MIN);
 }
 
+static enum status derive_password(struct access *a, const char *key_file, struct error *e)
+{
+    uint8_t *key = NULL, sum[TLS_SHA256_SIZE];
+    size_t size;
+    enum status s = disk_read_file(&disk_posix, key_file, &key, &size);
+    s = s != OK || tls_digest_sha256((struct bytes){key, size}, sum) ? s : STATUS_INTERNAL;
+    free(key);
+    if (s != OK) {
+        return error_set(e, s, "%s gives no password: %s", key_file, status_text(s));
+    }
+    hex_format((struct bytes){sum, sizeof(sum)}, a->password, sizeof(a->password));
+    return OK;
+}
+
 /* The cluster's CA has also signed the witness, the mail hosts, and revoked certificates. */
 static bool has_cluster_ca(const struct ctl_config *c)
 {
@@ -55,7 +71,7 @@ enum status access_init(struct access *a, const struct ctl_config *config, struc
     char host[sizeof(c->listen)], port[8];
     bool has_tls = c->certificate[0] != '\0', certifies = c->client_ca[0] != '\0';
     *a = (struct access){.address_size = sizeof(a->address),
-                         .is_open = c->password_file[0] == '\0' && !certifies};
+                         .is_default = c->password_file[0] == '\0' && !certifies};
     if (!address_split(c->listen, host, sizeof(host), port, sizeof(port)) ||
         evutil_parse_sockaddr_port(c->listen, (struct sockaddr *)&a->address, &a->address_size) !=
             0) {
@@ -66,7 +82,7 @@ enum status access_init(struct access *a, const struct ctl_config *config, struc
     if (has_tls != (c->key[0] != '\0') || (certifies && !has_tls)) {
         return error_set(e, STATUS_INVALID, "TLS needs both [serve] certificate and [serve] key");
     }
-    if (!is_loopback(&a->address) && (!has_tls || a->is_open)) {
+    if (!is_loopback(&a->address) && (!has_tls || a->is_default)) {
         return error_set(
             e, STATUS_INVALID,
             "other machines can reach %s, and the console shows the names of users. So "
@@ -79,7 +95,9 @@ enum status access_init(struct access *a, const struct ctl_config *config, struc
             "[serve] client_ca must not be the cluster's CA, because each node and each "
             "mail host could then read the console. Use another CA, or a password");
     }
-    enum status s = c->password_file[0] != '\0' ? read_password(a, c->password_file, e) : OK;
+    enum status s = a->is_default                 ? derive_password(a, config->key, e)
+                    : c->password_file[0] != '\0' ? read_password(a, c->password_file, e)
+                                                  : OK;
     return s == OK && has_tls
                ? tls_foreign_server_new(c->certificate, c->key, c->client_ca, &a->tls, e)
                : s;
@@ -124,7 +142,7 @@ static bool has_password(const struct access *a, const char *authorization)
     return differs == 0;
 }
 
-/* A foreign web page can point its own name at 127.0.0.1, and would then read our answers. */
+/* A foreign web page can point its own name at 127.0.0.1, and would then read the metrics. */
 static bool is_own_host(const char *header)
 {
     char host[128], port[8];
@@ -137,10 +155,12 @@ static bool is_own_host(const char *header)
 }
 
 enum access_verdict access_judge(const struct access *a, const char *host,
-                                 const char *authorization, bool certified)
+                                 const char *authorization, bool certified, bool for_metrics)
 {
-    if (a->is_open) {
-        return host == NULL || is_own_host(host) ? ACCESS_GRANTED : ACCESS_FOREIGN_HOST;
+    if (a->is_default && host != NULL && !is_own_host(host)) {
+        return ACCESS_FOREIGN_HOST;
     }
-    return certified || has_password(a, authorization) ? ACCESS_GRANTED : ACCESS_UNKNOWN_CLIENT;
+    return (a->is_default && for_metrics) || certified || has_password(a, authorization)
+               ? ACCESS_GRANTED
+               : ACCESS_UNKNOWN_CLIENT;
 }

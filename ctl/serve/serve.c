@@ -199,27 +199,31 @@ static void search(struct server *v, struct evhttp_request *r, const char *name,
 
 /* ---- a request ---- */
 
-static bool admit(struct server *v, struct evhttp_request *r)
+static bool admit(struct server *v, struct evhttp_request *r, bool for_metrics)
 {
     struct bufferevent *connection =
         evhttp_connection_get_bufferevent(evhttp_request_get_connection(r));
     const struct ssl_st *tls = bufferevent_openssl_get_ssl(connection);
     struct evkeyvalq *in = evhttp_request_get_input_headers(r),
                      *out = evhttp_request_get_output_headers(r);
-    enum access_verdict verdict = access_judge(&v->access, evhttp_find_header(in, "Host"),
-                                               evhttp_find_header(in, "Authorization"),
-                                               tls != NULL && tls_foreign_is_certified(tls));
+    enum access_verdict verdict = access_judge(
+        &v->access, evhttp_find_header(in, "Host"), evhttp_find_header(in, "Authorization"),
+        tls != NULL && tls_foreign_is_certified(tls), for_metrics);
     if (!clients_note(&v->clients, connection, verdict == ACCESS_GRANTED)) {
         evhttp_send_error(r, HTTP_SERVUNAVAIL, NULL);
         return false;
     }
     if (verdict == ACCESS_UNKNOWN_CLIENT) {
         (void)evhttp_add_header(out, "WWW-Authenticate", "Basic realm=\"Mailquorum\"");
-        send_text(r, 401, TEXT, "This console needs its password, or a certificate.\n");
+        send_text(r, 401, TEXT,
+                  v->access.is_default
+                      ? "Log in with any name. The password is the first word of this command, as "
+                        "root: sha256sum /etc/mailquorum/console.key\n"
+                      : "This console needs its password, or a certificate.\n");
     } else if (verdict == ACCESS_FOREIGN_HOST) {
-        send_text(
-            r, 403, TEXT,
-            "Without a password this console answers only to localhost, or to an IP address.\n");
+        send_text(r, 403, TEXT,
+                  "Without [serve] password_file this console answers only to localhost, or to an "
+                  "IP address.\n");
     }
     return verdict == ACCESS_GRANTED;
 }
@@ -227,16 +231,17 @@ static bool admit(struct server *v, struct evhttp_request *r)
 static void on_request(struct evhttp_request *r, void *arg)
 {
     struct server *v = arg;
-    if (!admit(v, r)) {
-        return;
-    }
     const struct evhttp_uri *uri = evhttp_request_get_evhttp_uri(r);
     const char *path = evhttp_uri_get_path(uri) != NULL ? evhttp_uri_get_path(uri) : "";
+    bool for_metrics = strcmp(path, "/metrics") == 0;
+    if (!admit(v, r, for_metrics)) {
+        return;
+    }
     const char *name = strncmp(path, "/v1/", 4) == 0 ? path + 4 : NULL;
     const struct console_file *file = console_file_find(path);
     if (file != NULL) {
         send_text(r, HTTP_OK, file->type, file->text);
-    } else if (strcmp(path, "/metrics") == 0) {
+    } else if (for_metrics) {
         send_metrics(r, &v->cache);
     } else if (name != NULL && evhttp_uri_get_query(uri) != NULL) {
         search(v, r, name, evhttp_uri_get_query(uri));

@@ -45,7 +45,7 @@ static const struct {
     [NODE] = {"mailquorumd", "mailquorumd", "mailquorum", NODE_KEY,
               "start the node, which the other machines must reach"},
     [CONSOLE] = {"clusterctl", "mailquorum-console", "mailquorum-console", CONSOLE_KEY,
-                 "start the console at 127.0.0.1:7480, where each local user can read it"},
+                 "start the console at 127.0.0.1:7480. It shows names only after a login"},
     [FEED] = {"mailfeed", "mailfeed", "mailfeed", FEED_KEY,
               "run mailfeed configure, which adds one file to Dovecot and reloads it, and may lead "
               "Postfix from the socket of Dovecot to its port 24. Then start "

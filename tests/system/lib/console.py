@@ -1,4 +1,6 @@
 """`clusterctl serve` with the files that `clusterctl init` has made for it, and a real browser."""
+import base64
+import hashlib
 import http.client
 import json
 import re
@@ -17,6 +19,10 @@ DESK, PHONE = (1360, 900), (375, 740)
 
 def unix_time(text):
     return datetime.fromisoformat(text).timestamp()
+
+
+def with_password(password):
+    return {"Authorization": "Basic " + base64.b64encode(f"li:{password}".encode()).decode()}
 
 
 def start_sites(sites, *users, build=None, mode="auto", **more):
@@ -39,6 +45,7 @@ class Console(Process):
         self.config_file = cluster.lab.dir / "console.conf"
         self.settings = {"serve.listen": f"127.0.0.1:{self.port}"}
         self.node_ports = {}  # it dials these instead of the ports of the nodes
+        self.login = {}  # the header with the default password
 
     def command(self):
         text = (self.cluster.dir / "console/console.conf").read_text()
@@ -48,6 +55,8 @@ class Console(Process):
         return [*self.cluster.wrapper, self.build / "bin/clusterctl", "--config", self.config_file]
 
     def start(self):
+        key = (self.cluster.dir / "console/console.key").read_bytes()
+        self.login = with_password(hashlib.sha256(key).hexdigest())
         self.spawn(*self.command(), "serve")
         self.wait_for_port(self.port)
         return self
@@ -61,7 +70,7 @@ class Console(Process):
         """Returns the code and the text of the answer."""
         connection = self.connect(**how)
         try:
-            connection.request("GET", path, headers=headers or {})
+            connection.request("GET", path, headers=self.login if headers is None else headers)
             answer = connection.getresponse()
             return answer.status, answer.read().decode()
         finally:
@@ -88,6 +97,8 @@ class Browser:
         options.ignore_local_proxy_environment_variables()
         self.driver = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
         console.lab.cleanups.append(self.driver.quit)
+        self.driver.execute_cdp_cmd("Network.enable", {})
+        self.driver.execute_cdp_cmd("Network.setExtraHTTPHeaders", {"headers": console.login})
         self.use(DESK)
         self.driver.get(self.url)
 

@@ -4,6 +4,7 @@ It needs Docker. The machines are fresh, and have systemd. At the small size the
 12 or 13. The same machines then show that the units do their work, and that a purge leaves nothing.
 On Debian 12 the second host is a spare. On Debian 13 it has a user of its own.
 """
+import base64
 import re
 
 import pytest
@@ -129,12 +130,15 @@ def nothing_runs_yet(cluster):
 
 
 def console_and_doctor_run_in_their_sandboxes(host):
-    def page(path):
+    def page(path, header=""):
         return host.sh("bash", input=rf"""exec 3<>/dev/tcp/127.0.0.1/7480
-            printf 'GET {path} HTTP/1.0\r\n\r\n' >&3; cat <&3""").stdout
+            printf 'GET {path} HTTP/1.0\r\n{header}\r\n' >&3; cat <&3""").stdout
 
+    password = host.sh("sha256sum /etc/mailquorum/console.key").stdout.split()[0]
+    login = base64.b64encode(f"li:{password}".encode()).decode()
     eventually(lambda: "\nmailquorum_up 1" in page("/metrics"))
-    eventually(lambda: "checks passed" in page("/v1/doctor"))
+    assert page("/v1/doctor").startswith("HTTP/1.0 401")
+    eventually(lambda: "checks passed" in page("/v1/doctor", rf"Authorization: Basic {login}\r\n"))
     assert host.unit("mailquorum-doctor.timer")["ActiveState"] == "active"
     host.sh("! systemctl start mailquorum-doctor")  # nobody has accepted its findings
     eventually(lambda: "MQ-EVENT-DOCTOR" in host.sh("clusterctl events").stdout)

@@ -14,6 +14,7 @@ import pytest
 
 from lib import routing
 from lib.cluster import THREE_NODES
+from lib.console import Console, with_password
 from lib.dovecot import versions
 from lib.lab import run
 from lib.wait import TIMEOUT_SECONDS, eventually
@@ -23,7 +24,7 @@ UNFOLLOWED = "test-1@beijing.test"
 STRANGER, RELAY, LOCAL = "127.0.0.66", "127.0.0.67", "127.0.0.1"
 AS_LOCAL_ACCOUNT = ("setpriv", "--reuid=4711", "--regid=4711", "--clear-groups")
 CONNECT = "import socket, sys; socket.socket(socket.AF_UNIX).connect(sys.argv[1])"
-PATHS = ("/serving", "/v1/status", "/v1/users")
+PATHS = ("/serving", "/metrics", "/v1/users?match=a", f"/v1/mailboxes?user={ANNA}")
 LISTENER = re.compile(r"^(\S+) +LISTEN +\d+ +\d+ +(\S+) .*?pid=(\d+)", re.MULTILINE)
 pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
 
@@ -95,11 +96,13 @@ def test_each_socket_knows_its_caller(sites, beijing, shanghai, cluster, ledger)
             ledger.client(user).appends(at=site)
             ledger.client(user).gets_mail(at=site)
     eventually(lambda: ledger.lost(beijing), equals=[])
-    nodes = cluster.nodes.values()
+    nodes, console = cluster.nodes.values(), Console(cluster).start()
+    eventually(lambda: ANNA in console.get("/v1/users")[1])
 
-    ports, paths = listeners(*nodes, *(each for site in sites for each in (site.feed, site.guard)))
+    ports, paths = listeners(console, *nodes, beijing.feed, beijing.guard, shanghai.feed,
+                             shanghai.guard)
     print("Our sockets:", *sorted(ports), *sorted(paths), sep="\n  ")
-    assert ports == {(LOCAL, node.port) for node in nodes} | {
+    assert ports == {(LOCAL, each.port) for each in (console, *nodes)} | {
         end for site in sites for end in (
             (LOCAL, site.copy_port), (site.address, 7413),
             (LOCAL, int(site.feed.settings["dovecot.hints"].split(":")[1])))}
@@ -116,6 +119,10 @@ def test_each_socket_knows_its_caller(sites, beijing, shanghai, cluster, ledger)
         said = run(*AS_LOCAL_ACCOUNT, "/usr/bin/python3", "-c", CONNECT,
                    beijing.postfix.dir / "queue" / path, code=1).stderr  # the milter's is relative
         assert "PermissionError" in said or path.name == "s", said
+
+    for path in ("/", "/v1/status", "/v1/users", "/metrics/../v1/users"):
+        assert console.get(path, {})[0] == console.get(path, with_password(""))[0] == 401
+    eventually(lambda: "\nmailquorum_up 1" in console.get("/metrics", {})[1])
 
     assert is_shut(beijing, STRANGER) and is_shut(shanghai, STRANGER)
     assert beijing.dovecot.number(ANNA, "messages") == shanghai.dovecot.number(BO, "messages") == 4

@@ -1,5 +1,4 @@
 """Readers of the console cost the nodes nothing, and hostile clients cannot fill its memory."""
-import base64
 import collections
 import contextlib
 import re
@@ -13,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import THREE_NODES
-from lib.console import Console
+from lib.console import Console, with_password
 from lib.lab import run
 from lib.routing import issue
 from lib.wait import eventually
@@ -21,10 +20,6 @@ from lib.wait import eventually
 PASSWORD = "correct horse battery"
 OF_A_CONSOLE = ("/v1/status", "/v1/metrics", "/v1/events", "/v1/history", "/v1/incident")
 SENDS_A_SECOND_MAX = 15  # of all timers of the console together, with their handshakes
-
-
-def with_password(password):
-    return {"Authorization": "Basic " + base64.b64encode(f"li:{password}".encode()).decode()}
 
 
 class Counter:
@@ -60,7 +55,7 @@ def test_consoles_and_scrapes_add_no_request(cluster, full):
             until = time.monotonic() + 1
             for n, connection in enumerate(connections):
                 for path in OF_A_CONSOLE[:2 if second % 3 else None] + ("/metrics",) * (n < 17):
-                    connection.request("GET", path)
+                    connection.request("GET", path, headers=console.login)
                     answer = connection.getresponse()
                     assert answer.status == 200 and answer.read()
             time.sleep(max(0, until - time.monotonic()))
@@ -114,7 +109,8 @@ def secure(console):
 
 def attack(console, tls, attempts):
     """Each connection stays open until 800 newer ones exist."""
-    headers = "".join(f"{key}: {value}\r\n" for key, value in with_password(PASSWORD).items())
+    login = with_password(PASSWORD) if tls else console.login
+    headers = "".join(f"{key}: {value}\r\n" for key, value in login.items())
     ways = [b"", b"GET / HTTP/1.1\r\nX: " + b"x" * 8000, b"GET / HTTP/1.1\r\n" + b"a:\n" * 2700,
             f"GET /console.js HTTP/1.1\r\n{headers}\r\n".encode() * 1000]
     hello = b"\x16\x03\x01\x40\x00\x01\x01\xff\xff" + bytes(16380)  # it announces 128 KiB
@@ -159,7 +155,7 @@ def test_a_flood_leaves_room_for_an_honest_client(cluster, build, scheme, full):
 
 
 @pytest.mark.seconds(15)
-def test_only_loopback_is_open_to_all(cluster):
+def test_other_addresses_need_tls_and_a_login_of_their_own(cluster):
     def refusal(config=None):
         return run(*config or console.command(), "serve", code=78).stderr
 
@@ -179,7 +175,7 @@ def test_only_loopback_is_open_to_all(cluster):
     console.start()
 
     for path in "/", "/metrics", "/v1/status", "/v1/users?match=a":
-        for headers in {}, *map(with_password, ("", PASSWORD[:-1], PASSWORD + "x")):
+        for headers in {}, console.login, *map(with_password, ("", PASSWORD[:-1], PASSWORD + "x")):
             assert console.get(path, headers, tls=tls)[0] == 401
     assert console.get("/", with_password(PASSWORD), tls=tls)[0] == 200
     with pytest.raises(OSError):
