@@ -1,7 +1,7 @@
 """mailfeed works from a systemd sandbox that stops attacks. Needs Docker.
 
 It follows a real Dovecot and a Postfix as a user without rights. A program in the sandbox of its
-units can write no crontab, and read neither the node's key nor the memory of another process.
+units can write no crontab, and read no key, no backup and no memory of another process.
 Without the sandbox it can. At the small size the seed draws Debian 12 or 13.
 """
 import re
@@ -12,7 +12,7 @@ import pytest
 from lib.cluster import THREE_NODES
 from lib.containers import debian_releases
 from lib.lab import run
-from lib.machines import DOVECOT, Machine
+from lib.machines import DOVECOT, TOP, Machine
 from lib.wait import eventually
 
 pytestmark = [pytest.mark.container, pytest.mark.sanitized()]
@@ -58,6 +58,14 @@ def test_systemd_gives_each_unit_a_good_score(build):
         assert float(re.search(r"exposure level for .*: ([\d.]+)", said)[1]) <= 2.0, unit.name
 
 
+def test_the_unit_of_the_helper_hides_each_secret_that_join_installs(build):
+    unit = (build.release / "packaging/mailfeed-helper@.service").read_text()
+    hidden = " ".join(re.findall(r"(?m)^InaccessiblePaths=(.*)", unit)).split()
+    secrets = re.findall(r'"([\w.]+)", \w+, SECRET', (TOP / "ctl/setup/join.c").read_text())
+    assert "log.key" in secrets and set(secrets) <= {Path(each).name for each in hidden}
+    assert "-/var/backups/mailquorum" in hidden
+
+
 @pytest.mark.seconds(200)
 def test_the_sandbox_lets_the_feed_work_and_stops_attacks(cluster, host, release):
     def messages():
@@ -78,8 +86,10 @@ def test_the_sandbox_lets_the_feed_work_and_stops_attacks(cluster, host, release
     host.put(ATTACK, "/usr/local/bin/attack")
     knows_passwords = host.sh(f"doveadm user {ANNA} >/dev/null; grep -lsx auth /proc/[0-9]*/comm "
                               "| cut -d/ -f3").stdout.split()[0]
-    attack = f"/usr/local/bin/attack {knows_passwords} {etc}/node.key"
-    assert len(host.sh(attack).stdout.splitlines()) == 4
+    secrets = f"{etc}/log.key {etc}/console.key {etc}/web.password /var/backups/mailquorum/backup"
+    host.sh(f"umask 077; mkdir -p /var/backups/mailquorum; echo secret | tee {secrets}")
+    attack = f"/usr/local/bin/attack {knows_passwords} {etc}/node.key {secrets}"
+    assert len(host.sh(attack).stdout.splitlines()) == 8
     assert in_sandbox(host, "mailfeed.service", attack) == "runs as mailfeed\n"
     assert in_sandbox(host, "mailfeed-helper@.service", attack) == "runs as root\n"
 
