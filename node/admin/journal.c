@@ -198,7 +198,7 @@ static void on_judged(void *arg, const struct observation *o, const Mq__StatusVi
         j->watch.dark_ms = 0; /* the open incident covers that time */
     }
     incident_step(&j->next, &j->watch, view, verdict);
-    text_format(j->words, sizeof(j->words), "%s", incident_words(verdict));
+    incident_words(verdict, j->words);
     j->severity = verdict->summary_severity;
 }
 

@@ -38,7 +38,7 @@ struct journal { /* zeroed at first */
     /* What the write under way will bring about: */
     struct incident next;
     struct journal_place next_place;
-    char words[400]; /* the first line of `status` */
+    char words[INCIDENT_WORDS_SIZE]; /* the first line of `status` */
     enum severity severity;
 };
 

@@ -18,11 +18,19 @@ static const struct finding *find(const struct findings *f, enum finding_kind ki
     return NULL;
 }
 
-const char *incident_words(const struct verdict *verdict)
+void incident_words(const struct verdict *verdict, char out[INCIDENT_WORDS_SIZE])
 {
-    return find(&verdict->findings, FINDING_HELD, NULL) != NULL
-               ? "HELD: a store has lost mail by accident. clusterctl held list names the users"
-               : verdict->summary;
+    const struct findings *f = &verdict->findings;
+    if (find(f, FINDING_HELD, NULL) != NULL) {
+        text_format(
+            out, INCIDENT_WORDS_SIZE,
+            "HELD: a store has lost mail by accident. clusterctl held list names the users");
+    } else if (f->n > 0 && f->items[0].kind == FINDING_FEED_PROBLEM) {
+        text_format(out, INCIDENT_WORDS_SIZE, "%s on %s", f->items[0].id, f->items[0].object);
+        text_clean(out);
+    } else {
+        text_format(out, INCIDENT_WORDS_SIZE, "%s", verdict->summary);
+    }
 }
 
 /* ---- the beginning ---- */
@@ -163,7 +171,9 @@ void incident_step(struct incident *i, struct incident_watch *w, const Mq__Statu
     if (!is_open && w->dark_ms != 0) {
         begin(i, w->dark_ms, SEVERITY_RED, "NO_QUORUM: the cluster had no majority");
     } else if (!is_open && bad && now_ms - w->bad_ms >= INCIDENT_LASTS_MS) {
-        begin(i, beginning(v, &verdict->findings, w->bad_ms), severity, incident_words(verdict));
+        char words[INCIDENT_WORDS_SIZE];
+        incident_words(verdict, words);
+        begin(i, beginning(v, &verdict->findings, w->bad_ms), severity, words);
     } else if (!is_open) {
         return;
     }

@@ -42,8 +42,10 @@ struct incident_watch {
 /* Moves the newest incident on, or replaces it by the next one. v has the verdict. */
 void incident_step(struct incident *i, struct incident_watch *w, const Mq__StatusView *v,
                    const struct verdict *verdict);
-/* The first line of `status`, for the journal. A witness can read the journal. */
-const char *incident_words(const struct verdict *verdict);
+/* The first line of `status`, for the journal. A witness can read the journal, and the sentence of
+ * a feed's problem may name a folder. So such a problem has only its id, host and user. */
+#define INCIDENT_WORDS_SIZE 400u
+void incident_words(const struct verdict *verdict, char out[INCIDENT_WORDS_SIZE]);
 
 /* Fills a message that the caller has initialised. It borrows from i. */
 void incident_encode(const struct incident *i, Mq__Incident *out_m);

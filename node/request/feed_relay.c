@@ -17,15 +17,34 @@
 
 #define FEED_VIEW_BYTES_MAX (FEED_STATUS_BYTES_MAX + 256u)
 
+/* The status as a witness gets it. The names in a problem may be those of folders, and a trace has
+ * addresses. It borrows from the whole status. */
+struct bare_status {
+    Mq__FeedStatus status;
+    Mq__FeedProblem problems[FEED_PROBLEMS_MAX], *pointers[FEED_PROBLEMS_MAX];
+};
+
+static Mq__FeedStatus *strip(const Mq__FeedStatus *whole, struct bare_status *out)
+{
+    out->status = *whole;
+    out->status.trace = NULL;
+    out->status.problems = out->pointers;
+    for (size_t i = 0; i < whole->n_problems; i++) { /* feed_table_put() has checked their number */
+        out->problems[i] = *whole->problems[i];
+        out->problems[i].n_names = 0;
+        out->pointers[i] = &out->problems[i];
+    }
+    return &out->status;
+}
+
 static void tell(struct service *s, node_id peer, const struct feed_word *w)
 {
     uint8_t packed[FEED_VIEW_BYTES_MAX];
     Mq__FeedView v = MQ__FEED_VIEW__INIT;
     struct link *l = links_find(s->links, peer);
     const struct layout_node *to = layout_find_node(s->self->layout, peer);
-    Mq__FeedStatus status = *w->status;
-    status.trace = to != NULL && to->role != ROLE_WITNESS ? status.trace : NULL;
-    v.status = &status;
+    struct bare_status bare;
+    v.status = to != NULL && to->role != ROLE_WITNESS ? w->status : strip(w->status, &bare);
     v.node = (char *)(uintptr_t)w->node;
     v.age_ms = feed_word_age_ms(w, s->self->loop->now_ms);
     v.certificate_expires_ms = w->certificate_expires_ms;

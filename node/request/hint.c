@@ -50,6 +50,7 @@ enum status hint_receive(struct service *s, const struct frame *f)
     return OK;
 }
 
+/* A witness has no feeds, and must not learn the folder or the Message-ID of a hint. */
 static void broadcast(struct service *s, const Mq__Event *e)
 {
     uint8_t packed[EVENT_MAX];
@@ -58,7 +59,7 @@ static void broadcast(struct service *s, const Mq__Event *e)
     deliver(s, e, event);
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         struct link *l = links_find(s->links, i);
-        if (l != NULL) {
+        if (l != NULL && l->to.role != ROLE_WITNESS) {
             (void)link_send_frame(l, CHANNEL_CONTROL, FRAME_HINT, event, (struct bytes){NULL, 0});
         }
     }

@@ -1,6 +1,8 @@
 """The witness can read nothing in the log that it keeps, and its key opens nothing else."""
+import contextlib
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 
@@ -101,3 +103,35 @@ def test_a_witness_can_read_nothing(cluster, lab, build):
     its_key_opens_nothing(cluster, bj1, sh1, wit1)
     a_data_node_answers_in_its_place(cluster, bj1, wit1)
     only_data_nodes_have_the_log_key(cluster, bj1, sh1, wit1)
+
+
+def has_in_memory(node, text):
+    maps = Path(f"/proc/{node.pid}/maps").read_text()
+    with open(f"/proc/{node.pid}/mem", "rb", buffering=0) as memory:
+        for begin, end in re.findall(r"(?m)^(\w+)-(\w+) rw-p", maps):
+            with contextlib.suppress(OSError):  # the node has given it back meanwhile
+                memory.seek(int(begin, 16))
+                if text.encode() in memory.read(int(end, 16) - int(begin, 16)):
+                    return True
+    return False
+
+
+@pytest.mark.root
+@pytest.mark.sanitized()
+@pytest.mark.seconds(20)
+def test_a_witness_learns_no_name_of_a_folder(sites, beijing, cluster):
+    user, folder = "anna@beijing.test", "Divorce-4711"
+    sites.start(user, format="maildir", nodes=THREE_NODES, paired=False)
+    _, sh1, wit1 = cluster.nodes.values()
+    beijing.dovecot.write_file(user, f".{folder}", b"Subject: one\n\n")
+    eventually(lambda: cluster.ctl(f"mailbox show {user} {folder}"))
+    maildir = beijing.dovecot.home(user) / "Maildir"
+    run("cp", "-a", maildir / f".{folder}", beijing.dovecot.dir / "copy")
+    (beijing.dovecot.dir / "copy").rename(maildir / f".{folder}-copy")
+    eventually(lambda: folder in cluster.findings()["MQ-FEED-SAME-GUID"]["text"])
+    cluster.ctl(f"mailbox touch {user} {folder}")
+
+    beijing.feed.wait_for_sweeps(1)
+    assert has_in_memory(sh1, folder) and has_in_memory(wit1, user)
+    assert not has_in_memory(wit1, folder)
+    run("grep", "-rqaF", folder, wit1.dir / "data", code=1)

@@ -2,6 +2,7 @@
 #include "node/health/mail.h"
 
 #include "node/health/feeds.h"
+#include "node/health/incident.h"
 #include "proto/words.h"
 #include "tests/lib/mail_world.h"
 #include "tests/unit/node/rules_world.h"
@@ -380,6 +381,18 @@ static void foreign_names_reach_neither_the_pager_nor_a_command(void)
     CHECK_STR_EQ(found(FINDING_FEED_PROBLEMS)->next, "clusterctl feed show HOST");
 }
 
+static void the_journal_gets_a_problem_without_its_folder(void)
+{
+    char words[INCIDENT_WORDS_SIZE], *folders[] = {MAIL_TEXT("Divorce")};
+    begin();
+    give_problems(PROBLEM_MESSAGE, 1, "anna");
+    mx1->problems[0]->names = folders;
+    mx1->problems[0]->n_names = 1;
+    CHECK(strstr(judge_all()->summary, "Divorce") != NULL);
+    incident_words(&w.verdict, words);
+    CHECK_STR_EQ(words, "MQ-FEED-MESSAGE on mx1: anna");
+}
+
 CHECK_MAIN
 {
     RUN(mail_is_safe_only_where_it_is_known_to_exist_twice);
@@ -395,4 +408,5 @@ CHECK_MAIN
     RUN(the_summary_speaks_of_mail_and_then_of_the_worst_finding);
     RUN(the_summary_calls_users_served_only_where_their_host_has_said_so);
     RUN(foreign_names_reach_neither_the_pager_nor_a_command);
+    RUN(the_journal_gets_a_problem_without_its_folder);
 }
