@@ -67,6 +67,7 @@ static const char *const problem_ids[] = {
     [PROBLEM_REPLAY] = "MQ-SHADOW-REPLAY",
     [PROBLEM_EMERGENCY] = "MQ-EMERGENCY",
     [PROBLEM_PARTNER_QUEUE] = "MQ-SHADOW-WAITS",
+    [PROBLEM_QUEUE_FORGEABLE] = "MQ-FEED-QUEUE-FORGEABLE",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -207,6 +208,10 @@ static const struct problem_row {
     {PROBLEM_QUEUE_SWEEP, CAUSE_SILENT,
      "postqueue did not list the whole queue: it hangs, and has printed nothing for %d",
      "run postqueue -c DIRECTORY -j on that host, and check its disk"},
+    {PROBLEM_QUEUE_FORGEABLE, CAUSE_NONE,
+     "any account of this host can write into the log %n, and so mark waiting mail as delivered",
+     "set [postfix] log = journal, and restart mailfeed. If Postfix has a maillog_file, take the "
+     "right to write it away from others instead"},
     {PROBLEM_QUEUE_LOG, CAUSE_NONE,
      "the log %n cannot be read (%s), so it is not known what becomes of messages that leave the "
      "queue",

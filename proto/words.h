@@ -79,7 +79,8 @@ enum problem_kind {
     PROBLEM_VANISHED,
     PROBLEM_REPLAY,
     PROBLEM_EMERGENCY,
-    PROBLEM_PARTNER_QUEUE, /* mail waits at a silent partner */
+    PROBLEM_PARTNER_QUEUE,   /* mail waits at a silent partner */
+    PROBLEM_QUEUE_FORGEABLE, /* any local account can write into the log of Postfix */
     PROBLEM_KINDS
 };
 

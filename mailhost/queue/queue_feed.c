@@ -5,6 +5,7 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -71,6 +72,19 @@ static void say_log(struct queue_feed *q, enum status s)
     }
     problem_raise(q->world->problems, PROBLEM_QUEUE_LOG, q->instance, wall_ms(),
                   &(struct problem_facts){.names = {name}, .numbers = {s}});
+}
+
+/* A file of syslog does not say who has written a line. */
+static void say_forgeable(struct queue_feed *q)
+{
+    struct stat st;
+    if (q->log.file.fd >= 0 &&
+        (q->log_of_syslog || (fstat(q->log.file.fd, &st) == 0 && (st.st_mode & S_IWOTH) != 0))) {
+        problem_raise(q->world->problems, PROBLEM_QUEUE_FORGEABLE, q->instance, wall_ms(),
+                      &(struct problem_facts){.names = {q->log_path}});
+    } else {
+        problem_clear(q->world->problems, PROBLEM_QUEUE_FORGEABLE, q->instance);
+    }
 }
 
 static void say_incomplete(struct queue_feed *q)
@@ -203,6 +217,8 @@ static bool take_settings(struct queue_feed *q)
         path = file[0] == '/' && !device ? file : access(SYSTEM_LOG, R_OK) == 0 ? SYSTEM_LOG : "";
     }
     snprintf(q->log_path, sizeof(q->log_path), "%s", path);
+    q->log_of_syslog =
+        file[0] == '\0' || (strcmp(path, SYSTEM_LOG) == 0 && strcmp(file, path) != 0);
     return true;
 }
 
@@ -415,6 +431,7 @@ static void poll_log(struct queue_feed *q)
         q->quiet = true;
         return;
     }
+    say_forgeable(q);
     look_for_gaps(q);
     queue_log_position(&q->log, q->position);
     bool moved = strcmp(q->position, q->position_sent) != 0;

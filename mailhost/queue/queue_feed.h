@@ -93,6 +93,7 @@ struct queue_feed {
     char user[NAME_MAX_BYTES + 16]; /* "queue/HOST" */
     int64_t owner;                  /* uid of mail_owner; -1: not known */
     char syslog_name[128], log_path[FEED_PATH_MAX];
+    bool log_of_syslog; /* syslog writes log_path, and not Postfix itself */
     enum queue_step step;
     bool loaded; /* the table is what the cluster has */
     bool log_open;

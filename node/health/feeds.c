@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "proto/record_age.h"
+#include "proto/store_facts.h"
 #include "proto/words.h"
 
 struct judged {
@@ -128,6 +129,22 @@ static void window(const struct judged *j, const Mq__FeedStatus *s)
                     : "in mailfeed.conf on %s, keep [dovecot] sweep_interval below a minute. If it "
                       "is, double sweep_cpu. Then restart the feed",
                 text_word(s->host, "that host"));
+}
+
+static void doveadm_port(const struct judged *j, const Mq__FeedStatus *s)
+{
+    char host[TEXT_NAME_SIZE];
+    if (s->facts == NULL || (s->facts->traits & STORE_DOVEADM_OPEN) == 0) {
+        return;
+    }
+    struct finding *at = add(j, FINDING_DOVEADM_OPEN, SEVERITY_YELLOW, AGE_UNKNOWN);
+    text_format(at->text, sizeof(at->text),
+                "Dovecot on %s has an open TCP port for doveadm. Whoever learns its password is "
+                "root there",
+                text_name(s->host, host));
+    text_format(at->next, sizeof(at->next),
+                "on that host, set port = 0 in the inet_listener of service doveadm, remove "
+                "doveadm_password, and reload Dovecot");
 }
 
 static bool alike(const Mq__FeedProblem *a, const Mq__FeedProblem *b)
@@ -304,6 +321,7 @@ void feeds_judge(Mq__StatusView *v, const struct mail_sums *sums, struct finding
         } else {
             sweeps(&j, feed->status);
             window(&j, feed->status);
+            doveadm_port(&j, feed->status);
             problems(&j, feed->status);
         }
         if (record_feed(v, feed->status->store) == feed) {

@@ -19,8 +19,8 @@ const char *finding_name(enum finding_kind kind)
         "LEVEL",         "UNSEALED",        "FAILING_OVER", "FAILED_OVER",
         "FEED_SILENT",   "FEED_SWEEP_LATE", "FEED_WINDOW",  "",
         "FEED_PROBLEMS", "COPY_BEHIND",     "MAIL_ONCE",    "MAIL_UNKNOWN",
-        "HOME_DOWN",     "UNARMED",         "FORECAST",     "HELD",
-        "DELETED",
+        "HOME_DOWN",     "UNARMED",         "FORECAST",     "DOVEADM_OPEN",
+        "HELD",          "DELETED",
     };
     return names[kind];
 }

@@ -73,9 +73,10 @@ enum finding_kind {
     FINDING_MAIL_UNKNOWN,
     FINDING_HOME_DOWN,
     FINDING_UNARMED,
-    FINDING_FORECAST, /* a lag or a disk grows steadily towards its limit */
-    FINDING_HELD,     /* mail was lost by accident, and the copies keep it */
-    FINDING_DELETED,  /* a user has deleted much mail */
+    FINDING_FORECAST,     /* a lag or a disk grows steadily towards its limit */
+    FINDING_DOVEADM_OPEN, /* at a TCP port */
+    FINDING_HELD,         /* mail was lost by accident, and the copies keep it */
+    FINDING_DELETED,      /* a user has deleted much mail */
     FINDING_KINDS
 };
 

@@ -246,5 +246,6 @@ def test_two_mail_hosts_that_do_not_fit(sites, beijing, shanghai, cluster):
     beijing.dovecot.write_file(ANNA, "", b"Subject: large\n\n" + b"0123456789abcde\n" * 600000)
     finds(cluster, OF_BAD_STORES - {"dovecot"})
     print(cluster.ctl("doctor stores", code=EXIT_YELLOW).stdout)
+    eventually(lambda: cluster.findings()["DOVEADM_OPEN"]["object"], equals="mail-shanghai")
     shanghai.feed.stop()
     finds(cluster, {"dovecot"})

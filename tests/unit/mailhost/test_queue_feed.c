@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "proto/command.pb-c.h"
@@ -27,6 +28,7 @@ static char
 static bool log_goes_on;  /* each outcome that is answered finds another line */
 static unsigned refusals; /* of outcomes, from now on */
 static bool full;         /* the cluster has no room for reports */
+static bool by_syslog;    /* Postfix has no maillog_file */
 static bool stopped;
 
 /* ---- programs: mailhost/process/child.h, played ---- */
@@ -43,7 +45,7 @@ enum status child_start(struct child *c, uv_loop_t *l, const char *const argv[],
     char settings[200];
     (void)l, (void)deadline_ms;
     CHECK(started == NULL);
-    snprintf(settings, sizeof(settings), "postfix\n%s\n\n", log_path);
+    snprintf(settings, sizeof(settings), "postfix\n%s\n\n", by_syslog ? "" : log_path);
     output = strdup(strcmp(argv[0], config.postconf) == 0 ? settings : listing);
     CHECK(output != NULL);
     c->state = CHILD_RUNS;
@@ -270,6 +272,7 @@ static void begin(void)
     int fd = mkstemp(log_path);
     CHECK(fd >= 0);
     close(fd);
+    snprintf(config.queue_log, sizeof(config.queue_log), "%s", by_syslog ? log_path : "");
     snprintf(config.host, sizeof(config.host), "mx1");
     snprintf(config.postconf, sizeof(config.postconf), "/postconf");
     snprintf(config.postqueue, sizeof(config.postqueue), "/postqueue");
@@ -674,6 +677,27 @@ static void lines_that_may_have_been_missed_are_said_with_their_time_for_a_day(v
     end();
 }
 
+static void a_log_that_anybody_can_write_is_a_problem(void)
+{
+    begin();
+    for (unsigned i = 0; i < 3; i++) {
+        CHECK_EQ(chmod(log_path, i == 1 ? 0666 : 0664), 0);
+        log_line("cleanup", "A77", "message-id=<x@src.test>");
+        CHECK_EQ(problem_find(&problems, PROBLEM_QUEUE_FORGEABLE, "postfix") != NULL, i == 1);
+    }
+    end();
+}
+
+static void so_is_a_file_of_syslog(void)
+{
+    by_syslog = true;
+    begin();
+    log_line("cleanup", "A77", "message-id=<x@src.test>");
+    CHECK(problem_clear(&problems, PROBLEM_QUEUE_FORGEABLE, "postfix"));
+    by_syslog = false;
+    end();
+}
+
 /* It is there, and of another time: rsyslog was removed, say. */
 static void a_log_without_a_word_of_what_vanishes_is_a_problem(void)
 {
@@ -792,6 +816,8 @@ CHECK_MAIN
     RUN(what_sweeps_closed_and_the_log_explains_is_not_missed_again);
     RUN(a_refused_outcome_is_read_and_told_again);
     RUN(lines_that_may_have_been_missed_are_said_with_their_time_for_a_day);
+    RUN(a_log_that_anybody_can_write_is_a_problem);
+    RUN(so_is_a_file_of_syslog);
     RUN(a_log_without_a_word_of_what_vanishes_is_a_problem);
     RUN(a_line_that_is_not_understood_is_named);
     RUN(one_line_or_nothing_that_vanishes_is_none);

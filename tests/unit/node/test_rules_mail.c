@@ -3,6 +3,7 @@
 
 #include "node/health/feeds.h"
 #include "node/health/incident.h"
+#include "proto/store_facts.h"
 #include "proto/words.h"
 #include "tests/lib/mail_world.h"
 #include "tests/unit/node/rules_world.h"
@@ -293,6 +294,19 @@ static void sweeps_over_a_minute_apart_are_named_where_mail_is_copied(void)
     }
 }
 
+static void an_open_port_of_doveadm_is_yellow(void)
+{
+    Mq__StoreFacts facts = MQ__STORE_FACTS__INIT;
+    for (unsigned is_open = 0; is_open < 2; is_open++) {
+        begin();
+        mail_world_wait(&m, 0, 0, 1000);
+        facts.traits = STORE_RETENTION | (is_open ? STORE_DOVEADM_OPEN : 0);
+        mx1->facts = &facts;
+        CHECK_EQ(judge_all()->summary_severity, is_open ? SEVERITY_YELLOW : SEVERITY_OK);
+        CHECK_EQ(found(FINDING_DOVEADM_OPEN) != NULL, is_open);
+    }
+}
+
 static void the_summary_speaks_of_mail_and_then_of_the_worst_finding(void)
 {
     static const struct {
@@ -405,6 +419,7 @@ CHECK_MAIN
     RUN(users_who_have_lost_their_inbox_are_red_and_come_first);
     RUN(a_feed_is_named_when_it_is_silent_or_late_or_has_problems);
     RUN(sweeps_over_a_minute_apart_are_named_where_mail_is_copied);
+    RUN(an_open_port_of_doveadm_is_yellow);
     RUN(the_summary_speaks_of_mail_and_then_of_the_worst_finding);
     RUN(the_summary_calls_users_served_only_where_their_host_has_said_so);
     RUN(foreign_names_reach_neither_the_pager_nor_a_command);
