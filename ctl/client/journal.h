@@ -15,6 +15,8 @@ enum status journal_get(struct ctl *c, const char *key, json_t **out_value);
 enum status journal_put(struct ctl *c, const char *key, json_t *value);
 /* The same, for a command whose work is done. It waits a second at most, and cannot fail. */
 void journal_tell(struct ctl *c, const char *key, json_t *value);
+/* As journal_tell(), for an entry without a value. It makes the entry, or removes it. */
+void journal_mark(struct ctl *c, const char *key, bool is_set);
 /* "time_ms" of a value; 0 for NULL. */
 uint64_t journal_time_ms(const json_t *value);
 

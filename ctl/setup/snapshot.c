@@ -161,15 +161,20 @@ static enum status publish_in_directory(struct snapshot_writer *w, const char *s
     return s == OK ? prune(stem, ending, out_path, e) : s;
 }
 
+static bool is_directory(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
 static enum status save(struct ctl *c, const Mq__Layout *f, bool quorum, struct showing *i,
                         char out_path[PATH_MAX])
 {
     const char *given = c->arguments.args[0];
     struct snapshot_visitor visitor = {.head = on_head, .shard = on_shard, .arg = i};
     struct snapshot_writer *w = NULL;
-    struct stat st;
     char stem[PATH_MAX], cluster[9];
-    bool directory = stat(given, &st) == 0 && S_ISDIR(st.st_mode);
+    bool directory = is_directory(given);
     /* A restored cluster has another id, so it deletes no file of the cluster before it. */
     hex_format((struct bytes){f->cluster_id.data, f->cluster_id.len}, cluster, sizeof(cluster));
     text_format(stem, sizeof(stem), "%s/cluster-%s", given, cluster);
@@ -193,17 +198,25 @@ enum status run_snapshot_save(struct ctl *c)
     struct screen *s = ctl_screen(c, "snapshot");
     struct showing i = {.s = s};
     const Mq__Layout *f;
-    char path[PATH_MAX], shards[80];
+    char path[PATH_MAX], shards[80], failed[JOURNAL_KEY_SIZE];
     bool quorum;
     enum status status = snapshot_save_layout(c, &f, &quorum);
     c->arguments.options.local = !quorum; /* the answer then names no quorum as its source */
-    status = status == OK ? save(c, f, quorum, &i, path) : status;
+    if (status != OK) {
+        return status;
+    }
+    text_format(failed, sizeof(failed), JOURNAL_BACKUP_FAILED "%s", c->answer.node);
+    status = save(c, f, quorum, &i, path);
+    /* The daily backup has the configuration of its node, and saves into a directory. */
+    if (c->config.bootstrap[0] != '\0' && is_directory(c->arguments.args[0])) {
+        journal_mark(c, failed, status != OK || s->code != EXIT_HEALTHY);
+    }
     if (status != OK) {
         return status;
     }
     s->verdict = s->code != EXIT_HEALTHY;
     if (!s->verdict) {
-        journal_tell(c, "backup", json_object()); /* for the doctor */
+        journal_tell(c, JOURNAL_BACKUP, json_object());
     }
     screen_summary(s, "saved %s into %s%s", shards_text(&i, shards), path,
                    s->verdict ? ""

@@ -13,14 +13,13 @@
 #include "proto/record_age.h"
 #include "proto/words.h"
 
-#define DAY_MS        UINT64_C(86400000)
-#define HEARD_MS      2000u
-#define RTT_US_MAX    100000u
-#define LAG_MS_MAX    5000u
-#define SYNC_US_MAX   100000u
-#define SMTP_US_MAX   200000u
-#define BACKUP_MS_MAX (2 * DAY_MS)
-#define DRILL_MS_MAX  (90 * DAY_MS)
+#define DAY_MS       UINT64_C(86400000)
+#define HEARD_MS     2000u
+#define RTT_US_MAX   100000u
+#define LAG_MS_MAX   5000u
+#define SYNC_US_MAX  100000u
+#define SMTP_US_MAX  200000u
+#define DRILL_MS_MAX (90 * DAY_MS)
 
 /* The text lives until the end of its block. */
 #define SPAN(ms) span_format(ms, (char[SPAN_TEXT_SIZE]){0})

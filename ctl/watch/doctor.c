@@ -170,7 +170,7 @@ static enum status gather(struct ctl *c, struct doctor *d, struct screen *s)
     if (!c->view->quorum) {
         return status;
     }
-    status = status == OK ? journal_get(c, "backup", &d->backup) : status;
+    status = status == OK ? journal_get(c, JOURNAL_BACKUP, &d->backup) : status;
     status = status == OK ? journal_get(c, "drill", &d->drill) : status;
     status = status == OK ? journal_get(c, "doctor", &d->accepted) : status;
     d->facts.backup = d->backup;

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -233,6 +234,66 @@ static void on_read(struct request *r, const struct response *a)
     write_news(j);
 }
 
+/* ---- backups ---- */
+
+static uint64_t backup_time_ms(const Mq__DictEntry *e)
+{
+    char text[sizeof(JOURNAL_BACKUP_BEGINS) + 20];
+    size_t n = strlen(JOURNAL_BACKUP_BEGINS);
+    text_format(text, sizeof(text), "%.*s", (int)e->value.len, (const char *)e->value.data);
+    return strncmp(text, JOURNAL_BACKUP_BEGINS, n) == 0 ? strtoull(text + n, NULL, 10) : 0;
+}
+
+static bool has_key(const Mq__DictEntry *e, const char *start, const char *end)
+{
+    char key[JOURNAL_KEY_SIZE];
+    text_format(key, sizeof(key), "%s%s", start, end);
+    return e->key.len == strlen(key) && memcmp(e->key.data, key, e->key.len) == 0;
+}
+
+static void on_backups(struct request *r, const struct response *a)
+{
+    struct journal *j = r->arg;
+    j->busy = false;
+    Mq__QueryResult *q = a->outcome == MQ__OUTCOME__OUTCOME_APPLIED
+                             ? mq__query_result__unpack(NULL, a->payload.size, a->payload.data)
+                             : NULL;
+    if (q == NULL) {
+        return;
+    }
+    struct admin *admin = j->service->admin;
+    const struct layout *f = admin->self->layout;
+    memset(&admin->backups, 0, sizeof(admin->backups));
+    admin->backups.complete_ms = f->message->created_ms;
+    for (size_t i = 0; i < q->n_dict; i++) {
+        const Mq__DictEntry *e = q->dict[i];
+        uint64_t ms = has_key(e, JOURNAL_BACKUP, "") && e->value.len > 0 ? backup_time_ms(e) : 0;
+        if (ms > admin->backups.complete_ms) {
+            admin->backups.complete_ms = ms;
+        }
+        for (const struct layout_node *n = f->nodes; n < f->nodes + f->nodes_n; n++) {
+            admin->backups.failed[n->node] |= has_key(e, JOURNAL_BACKUP_FAILED, n->name);
+        }
+    }
+    mq__query_result__free_unpacked(q, NULL);
+}
+
+/* ---- the tick ---- */
+
+static void ask(struct journal *j, const char *prefix, uint32_t limit,
+                void (*done)(struct request *r, const struct response *a))
+{
+    Mq__QueryDict entries = MQ__QUERY_DICT__INIT;
+    Mq__Query q = MQ__QUERY__INIT;
+    entries.namespace_ = JOURNAL;
+    entries.key = (ProtobufCBinaryData){strlen(prefix), (uint8_t *)(uintptr_t)prefix};
+    entries.prefix = true;
+    entries.limit = limit;
+    q.body_case = MQ__QUERY__BODY_DICT;
+    q.dict = &entries;
+    submit(j, MQ__OP__OP_QUERY, &q.base, done);
+}
+
 /* A node that was cut off alone finds another leader when it returns. So only a node that leads
  * right after such a time knows that the cluster had none. */
 static void watch_leader(struct journal *j)
@@ -253,23 +314,17 @@ static void watch_leader(struct journal *j)
 
 void journal_tick(struct journal *j, struct service *s, uint64_t now_ms)
 {
-    Mq__QueryDict newest = MQ__QUERY_DICT__INIT;
-    Mq__Query q = MQ__QUERY__INIT;
     j->service = s;
     if (s->self->me->role == ROLE_WITNESS || s->self->stopping ||
         shards_find(s->shards, SHARD_DIRECTORY) == NULL) {
         return;
     }
     watch_leader(j);
-    if (j->busy || now_ms < j->due_ms) {
-        return;
+    if (!j->busy && now_ms >= j->due_ms) {
+        j->due_ms = now_ms + JOURNAL_STEP_MS;
+        ask(j, JOURNAL_INCIDENTS, 1, on_read);
+    } else if (!j->busy && now_ms >= j->backups_due_ms) {
+        j->backups_due_ms = now_ms + JOURNAL_BACKUPS_MS;
+        ask(j, JOURNAL_BACKUP, 4 * NODES_MAX, on_backups); /* removed nodes leave their entries */
     }
-    j->due_ms = now_ms + JOURNAL_STEP_MS;
-    newest.namespace_ = JOURNAL;
-    newest.key = (ProtobufCBinaryData){strlen(JOURNAL_INCIDENTS), (uint8_t *)JOURNAL_INCIDENTS};
-    newest.prefix = true;
-    newest.limit = 1;
-    q.body_case = MQ__QUERY__BODY_DICT;
-    q.dict = &newest;
-    submit(j, MQ__OP__OP_QUERY, &q.base, on_read);
 }

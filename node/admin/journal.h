@@ -5,6 +5,8 @@
  *   judge   only that leader: it moves the incident on (node/health/incident.h)
  *   write   the incident if it has changed, and this node's new events that fall into it
  *
+ * Each JOURNAL_BACKUPS_MS it also reads what `clusterctl snapshot save` has noted, for `status`.
+ *
  * Each write may be repeated. After a failure the next second tries again, and a new leader goes on
  * from what it reads. A node that ends loses the events of its last second. */
 #ifndef MQ_NODE_ADMIN_JOURNAL_H
@@ -12,9 +14,10 @@
 
 #include "node/health/incident.h"
 
-#define JOURNAL_STEP_MS   1000u
-#define JOURNAL_MARGIN_MS 30000u /* a timeline begins so much earlier, and ends so much later */
-#define JOURNAL_DARK_MS   10000u /* so long without a leader of the directory is an incident */
+#define JOURNAL_STEP_MS    1000u
+#define JOURNAL_BACKUPS_MS 5000u
+#define JOURNAL_MARGIN_MS  30000u /* a timeline begins so much earlier, and ends so much later */
+#define JOURNAL_DARK_MS    10000u /* so long without a leader of the directory is an incident */
 /* A node writes at most so many events into one incident. Commands and failovers have a count of
  * their own, so a flood of other events cannot hide them. */
 #define JOURNAL_EVENTS_MAX 200u
@@ -29,7 +32,7 @@ struct journal_place {  /* in the events of this node */
 struct journal { /* zeroed at first */
     struct service *service;
     bool busy;
-    uint64_t due_ms;
+    uint64_t due_ms, backups_due_ms;
     bool has_had_leader;
     uint64_t leaderless_ms; /* Unix time since which this node knows no leader; 0: it knows one */
     struct incident newest; /* as it was read last */

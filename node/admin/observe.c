@@ -133,6 +133,7 @@ static void see_nodes(struct build *b, const Mq__NodeView *own)
         n->node = f->nodes[i].node;
         n->role = f->nodes[i].role;
         n->joining = f->nodes[i].joining;
+        n->backup_failed = b->admin->backups.failed[n->node];
         n->maintenance = (enum maintenance)f->message->nodes[i]->maintenance;
         n->until_ms = f->message->nodes[i]->until_ms;
         snprintf(n->name, sizeof(n->name), "%s", f->nodes[i].name);
@@ -365,6 +366,9 @@ enum status observe(const struct admin *admin, const Mq__NodeView *own, bool quo
         observe_free(out_o);
         return STATUS_NO_MEMORY;
     }
+    uint64_t backup_ms = admin->backups.complete_ms;
+    out_o->backup_age_ms =
+        backup_ms != 0 && backup_ms < out_o->wall_ms ? out_o->wall_ms - backup_ms : 0;
     see_nodes(&b, own);
     see_feeds(&b);
     for (size_t i = 0; i < shards; i++) {

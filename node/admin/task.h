@@ -28,6 +28,11 @@ struct admin {
     struct assigner *assigner;
     struct arbiter arbiter;
     const struct incident *incident; /* the newest one, from the journal; NULL: not read yet */
+    /* The backups, from the journal, too. Without one, the time is that of the bootstrap. */
+    struct {
+        uint64_t complete_ms;       /* Unix time of the last complete one; 0: not read yet */
+        bool failed[NODES_MAX + 1]; /* by node_id */
+    } backups;
     struct forecaster forecaster;
     struct list tasks; /* struct task, link */
 };

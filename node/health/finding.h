@@ -75,6 +75,7 @@ enum finding_kind {
     FINDING_UNARMED,
     FINDING_FORECAST,     /* a lag or a disk grows steadily towards its limit */
     FINDING_DOVEADM_OPEN, /* at a TCP port */
+    FINDING_BACKUP,       /* the daily one is old, or has failed */
     FINDING_HELD,         /* mail was lost by accident, and the copies keep it */
     FINDING_DELETED,      /* a user has deleted much mail */
     FINDING_KINDS

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/text.h"
+#include "node/health/backups.h"
 #include "node/health/changes.h"
 #include "node/health/condition.h"
 #include "node/health/deleted.h"
@@ -156,6 +157,7 @@ void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struc
     homes_judge(o, view, &sums, &v->findings);
     deleted_judge(o, &v->findings);
     forecast_judge(view, &v->findings);
+    backups_judge(o, &v->findings);
     findings_sort(&v->findings);
     headline(v);
     mail_judge(view, &sums, findings_have(&v->findings, FINDING_HELD), &v->mail);

@@ -67,8 +67,9 @@ struct observed_node {
     char name[NAME_MAX_BYTES + 1], site[NAME_MAX_BYTES + 1];
     bool joining;
     char predecessor[NAME_MAX_BYTES + 1], successor[NAME_MAX_BYTES + 1]; /* as in mq.NodeView */
-    bool revoked;  /* it is not heard, and its last known certificate is revoked */
-    bool voteless; /* it has no vote now, whatever its role */
+    bool revoked;       /* it is not heard, and its last known certificate is revoked */
+    bool backup_failed; /* the last daily backup on its machine */
+    bool voteless;      /* it has no vote now, whatever its role */
     enum maintenance maintenance;
     uint64_t until_ms; /* when the maintenance ends, Unix time */
     bool speaks;
@@ -168,7 +169,8 @@ struct observation {
     unsigned shards_n;
     struct observed_feed *feeds;
     unsigned feeds_n;
-    uint32_t level; /* feature level of the cluster; 0 = not known */
+    uint32_t level;         /* feature level of the cluster; 0 = not known */
+    uint64_t backup_age_ms; /* of the last complete one, or of a younger cluster; 0 = not known */
 };
 
 /* True when the observer has just started, or the cluster has just been bootstrapped. What the

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import EXIT_RED, EXIT_YELLOW, THREE_NODES, Cluster, Node
-from lib.lab import run
+from lib.lab import run, with_clock
 from lib.wait import eventually
 
 UNIT = Path(__file__).parents[3] / "packaging/systemd/mailquorumd-backup.service.in"
@@ -64,6 +64,35 @@ def test_a_node_saves_a_secret_file_with_its_own_files(cluster, lab):
     cluster.ctl(f"snapshot restore {lab.dir}/changed --from {lab.dir}/topology.ini "
                 f"--out {lab.dir}/new", code=EXIT_RED)
     assert not (lab.dir / "new").exists()
+
+
+@pytest.mark.root
+@pytest.mark.sanitized()
+@pytest.mark.seconds(25)
+def test_status_says_when_the_daily_backup_has_failed_or_is_old(cluster, lab):
+    def finding():
+        return cluster.findings().get("BACKUP", {}).get("text")
+
+    def three_days_pass():
+        assert node.stop() == 0
+        cluster.wrapper = (*with_clock("+3d"), "FAKETIME_DONT_FAKE_MONOTONIC=1")
+        node.spawn(*cluster.wrapper, node.ours("mailquorumd"), "--config",
+                   node.dir / "mailquorumd.conf")
+
+    cluster.create({"bj1": "beijing"}, QUICK_CHECKPOINTS,
+                   shards="[shard mail]\npreference = beijing\n")
+    cluster.start_nodes()
+    node = cluster.nodes["bj1"]
+    lab.mount_disk(lab.dir / "small", "10m")
+    assert node.ctl(f"snapshot save {lab.dir}/small", code=None).returncode != 0
+    eventually(finding, equals="the last backup on bj1 has failed, or is not complete")
+    run_unit(node, lab.dir)
+    eventually(finding, equals=None)
+
+    three_days_pass()
+    assert "no complete backup for 3d" in eventually(finding)
+    cluster.ctl(f"snapshot save {lab.dir}/by-hand")
+    eventually(finding, equals=None)
 
 
 @pytest.mark.seconds(25)
