@@ -78,7 +78,7 @@ const struct noun nouns[] = {
      "Each confirmed one has every write that was acknowledged before the command started."},
     {"cert", "certificates of nodes, mail hosts and operators",
      "All connections use TLS 1.3 with certificates of the cluster's own CA. A certificate has the "
-     "kind, the name and the role of its owner. Only cert revoke asks a node."},
+     "kind, the name and the role of its owner. Only the commands about revocations ask a node."},
 };
 const size_t nouns_n = sizeof(nouns) / sizeof(nouns[0]);
 
@@ -1072,6 +1072,14 @@ const struct command commands[] = {
                   {"cert revoke host mx1 --keep mail-prod/mail-mx1/host.crt --plan",
                    "the old keys of a mail host"}},
      .run = run_cert_revoke},
+    {.words = "cert revocations",
+     .summary = "list the revoked certificates",
+     .text = "Each row covers all certificates that were issued with this name before that time. "
+             "clusterctl keeps the list in revoked.pb, beside the certificate of the CA. It "
+             "refuses these nodes, and gives the list to snapshot restore and to recover.",
+     .marks = TABLE,
+     .examples = {{"cert revocations", "who is shut out"}},
+     .run = run_cert_revocations},
     {.words = "cert log-key",
      .summary = "make a key that encrypts the log of mail shards",
      .text = "Makes log.key. Data and standby nodes name it in [raft] log_key. A witness has no "

@@ -263,7 +263,7 @@ static enum status draw_layout(const struct recovery *r, struct buffer *out, str
     f->cluster_id = (ProtobufCBinaryData){sizeof(out_id->bytes), out_id->bytes};
     f->bootstrap_id = (ProtobufCBinaryData){sizeof(bootstrap.bytes), bootstrap.bytes};
     f->created_ms = clock_wall_ms(&clock_system);
-    f->n_former_nodes = f->n_revoked = f->signature.len = 0; /* the file has the revocations */
+    f->n_former_nodes = f->signature.len = 0;
     enum status s = pack_append(&f->base, out);
     free(d);
     return s;
@@ -311,7 +311,7 @@ static enum status restore(struct recovery *r, struct uuid *out_id)
     struct log_key key;
     enum status s = log_key_find(c, r->old->log_key, &key, &c->error);
     s = s == OK ? draw_layout(r, &layout, out_id) : s;
-    s = s == OK ? restore_plan(r->file, key.keys, &layout, NULL, &c->error) : s;
+    s = s == OK ? restore_plan(r->file, key.keys, &c->revoked, &layout, NULL, &c->error) : s;
     remove_seeds(r);
     s = s == OK ? restore_write(r->file, key.keys, &layout, r->dir, &c->error) : s;
     s = s == OK ? hand_over_seeds(r) : s;
@@ -384,8 +384,6 @@ static void show_next(const struct recovery *r, struct screen *s)
     }
     screen_line(
         s, "5. Start Postfix there when clusterctl feed list has a fresh report of that host.");
-    screen_line(s,
-                "Repeat each cert revoke of a host or an operator that you made without a quorum.");
     s->verbatim = true;
 }
 

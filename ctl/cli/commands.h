@@ -166,6 +166,7 @@ enum status run_cert_ca_init(struct ctl *c);
 enum status run_cert_issue(struct ctl *c);
 enum status run_cert_renew(struct ctl *c);
 enum status run_cert_revoke(struct ctl *c);
+enum status run_cert_revocations(struct ctl *c);
 enum status run_cert_log_key(struct ctl *c);
 enum status run_events(struct ctl *c);
 enum status run_config_get(struct ctl *c);

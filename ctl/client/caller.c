@@ -161,6 +161,17 @@ static bool all_unix(const struct caller *c)
     return true;
 }
 
+/* If our own certificate is on the list, the nodes refuse it and log that. */
+static enum status open_tls(struct caller *c, struct error *e)
+{
+    const struct ctl_config *own = c->config;
+    enum status s = tls_context_new(own->ca, own->certificate, own->key, &c->tls, e);
+    if (s == OK) {
+        (void)tls_context_revoke(c->tls, own->revoked, &(struct error){0});
+    }
+    return s;
+}
+
 enum status caller_open(const struct ctl_config *config, const struct options *options, FILE *log,
                         struct caller **out_c, struct error *e)
 {
@@ -176,7 +187,7 @@ enum status caller_open(const struct ctl_config *config, const struct options *o
     enum status s = c->read_buffer != NULL ? targets_find(c, config, options, e) : STATUS_NO_MEMORY;
     if (s == OK && !all_unix(c)) {
         s = config->ca[0] != '\0' && config->certificate[0] != '\0' && config->key[0] != '\0'
-                ? tls_context_new(config->ca, config->certificate, config->key, &c->tls, e)
+                ? open_tls(c, e)
                 : error_set(
                       e, STATUS_INVALID,
                       "[tls] ca, certificate and key must be configured to ask a node over TCP");
@@ -422,9 +433,8 @@ enum status caller_dial(struct caller *c, const char *node, const char *address,
         snprintf(given.name, sizeof(given.name), "%s", node);
         t = &given;
     }
-    const struct ctl_config *own = c->config; /* requests on a unix socket have needed no TLS */
-    if (c->tls == NULL && own->key[0] != '\0' &&
-        tls_context_new(own->ca, own->certificate, own->key, &c->tls, e) != OK) {
+    /* Requests on a unix socket have needed no TLS. */
+    if (c->tls == NULL && c->config->key[0] != '\0' && open_tls(c, e) != OK) {
         return e->status;
     }
     if (t == NULL || c->tls == NULL) {
@@ -556,6 +566,10 @@ static enum status attempt(struct caller *c, const Mq__RequestHeader *header, st
                            uint64_t deadline_at_ms, struct call_answer *out_answer, struct error *e)
 {
     struct waiting w = {.answer = out_answer, .result = &c->result};
+    char why[TLS_REVOKED_TEXT_SIZE];
+    if (c->client_open && c->client.tls != NULL && tls_revoked(c->client.tls, why)) {
+        disconnect(c, why);
+    }
     enum status s = c->client_open ? OK : connect_now(c, deadline_at_ms, e);
     if (s != OK) {
         return s;

@@ -277,6 +277,7 @@ static enum status ask_layout(struct ctl *c, bool local, const Mq__Layout **out_
         mq__query_result__free_unpacked(result, NULL);
         return c->error.status;
     }
+    revocations_learn(c, result->layout->revoked, result->layout->n_revoked);
     c->layout_result = result;
     *out_f = result->layout;
     return OK;
@@ -374,7 +375,7 @@ const char *ctl_config_given(const struct ctl *c)
     return file != NULL ? file : getenv("MAILQUORUM_CONFIG");
 }
 
-static enum status configure(struct ctl *c, struct error *e)
+static enum status read_config(struct ctl *c, struct error *e)
 {
     const struct options *o = &c->arguments.options;
     const char *file = ctl_config_given(c);
@@ -400,10 +401,20 @@ static enum status configure(struct ctl *c, struct error *e)
     return s;
 }
 
+enum status ctl_configure(struct ctl *c, struct error *e)
+{
+    enum status s = read_config(c, e);
+    if (s == OK) {
+        c->config.revoked = &c->revoked;
+        revocations_load(c);
+    }
+    return s;
+}
+
 enum status ctl_connect(struct ctl *c)
 {
     FILE *log = c->arguments.options.verbose ? c->err : NULL;
-    enum status s = configure(c, &c->error);
+    enum status s = ctl_configure(c, &c->error);
     s = s == OK ? caller_open(&c->config, &c->arguments.options, log, &c->caller, &c->error) : s;
     c->error_code = s == OK ? 0 : EXIT_CONFIG;
     return s;

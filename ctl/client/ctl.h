@@ -18,6 +18,7 @@
 #include "ctl/model/cluster_view.h"
 #include "ctl/output/screen.h"
 #include "proto/layout.h"
+#include "proto/revoked.h"
 
 #define CTL_TIMEOUT_MS 10000
 
@@ -41,6 +42,7 @@ struct question {              /* about a plan that a person at a terminal has s
 struct ctl {
     struct arguments arguments;
     struct ctl_config config;
+    struct revoked revoked; /* the caller refuses these nodes */
     struct caller *caller;
     uint64_t deadline_at_ms;
     uint64_t patience_ms; /* from each progress to the deadline; 0: the deadline stays */
@@ -67,6 +69,11 @@ struct ctl {
 /* Reads the configuration and opens the caller, before every command that is not OFFLINE. Fails
  * with the errors of ctl_config_load and caller_open. */
 enum status ctl_connect(struct ctl *c);
+/* Only reads the configuration, and the revocations beside it. */
+enum status ctl_configure(struct ctl *c, struct error *e);
+/* revocations.c. Both add to c->revoked: from its file, or from a node and into that file. */
+void revocations_load(struct ctl *c);
+void revocations_learn(struct ctl *c, Mq__Revocation *const *list, size_t n);
 /* The file of --config or of MAILQUORUM_CONFIG; NULL without both. */
 const char *ctl_config_given(const struct ctl *c);
 /* A person reads the answer, and can answer a question. */

@@ -11,6 +11,8 @@
 #define CTL_CONFIG_FILE  "/etc/mailquorum/clusterctl.conf"
 #define NODE_CONFIG_FILE "/etc/mailquorum/mailquorumd.conf" /* if the other does not exist */
 
+struct revoked;
+
 struct ctl_config {
     char cluster_name[NAME_MAX_BYTES + 1];
     char cluster_id_text[UUID_TEXT_SIZE];
@@ -19,6 +21,7 @@ struct ctl_config {
     struct setting_list nodes;         /* NAME@HOST:PORT */
     char socket[108];                  /* of a node on this machine; empty = none */
     char log_key[512], bootstrap[512]; /* only from the file of a node; empty = none */
+    const struct revoked *revoked;     /* no setting; borrowed. NULL: there is no list */
     struct serve_config {              /* a text is empty if the file has none */
         char listen[128];
         char certificate[512], key[512], password_file[512], client_ca[512];

@@ -1,6 +1,8 @@
 /* clusterctl cert revoke. A thief may keep the cluster from electing a leader. So the command first
  * tells each data node, which refuses the certificates at once. The nodes then record that in the
- * layout (node/admin/steward.h). */
+ * layout (node/admin/steward.h).
+ *
+ * clusterctl cert revocations lists what the layout, a node or this machine knows. */
 #include <poll.h>
 
 #include "base/clock.h"
@@ -8,6 +10,7 @@
 #include "ctl/client/cert.h"
 #include "ctl/client/fleet.h"
 #include "ctl/client/plan.h"
+#include "ctl/cluster/status.h"
 #include "proto/revoked.h"
 
 #define LOOK_MS 200
@@ -123,6 +126,7 @@ static enum status apply(struct plan *p, void *arg)
         return c->error.status;
     }
     c->changed = true;
+    revocations_learn(c, &r, 1);
     if (!await_record(c, r)) {
         return ctl_refuse(c, STATUS_UNKNOWN_OUTCOME,
                           "the nodes that answer refuse %s until they restart. They record it when "
@@ -144,4 +148,35 @@ enum status run_cert_revoke(struct ctl *c)
     static const struct plan_ops ops = {"cert_revoke", make, apply};
     struct revoking v = {.revocation = MQ__REVOCATION__INIT};
     return plan_run(c, &ops, &v);
+}
+
+enum status run_cert_revocations(struct ctl *c)
+{
+    static const struct column columns[] = {{"KIND", "kind", AS_IS},
+                                            {"NAME", "name", AS_IS},
+                                            {"ISSUED BEFORE", "issued_before", AS_IS},
+                                            {"RECORDED", "recorded", AS_IS},
+                                            {0}};
+    const Mq__Layout *f;
+    bool all_recorded = true;
+    if (status_fetch_patiently(c) != OK || ctl_layout(c, &f) != OK) {
+        return c->error.status;
+    }
+    struct screen *s = ctl_screen(c, "cert_revocations");
+    screen_table(s, "revocations", columns);
+    for (const Mq__Revocation *r = c->revoked.items; r < c->revoked.items + c->revoked.n; r++) {
+        bool recorded =
+            revoked_before_ms(f->revoked, f->n_revoked, r->kind, r->name) >= r->before_ms;
+        all_recorded &= recorded;
+        screen_row(
+            s, json_pack("{s:s, s:o, s:o, s:b}", "kind",
+                         tls_identity_kind_name((enum tls_identity_kind)r->kind), "name",
+                         json_text(r->name), "issued_before",
+                         json_time(r->before_ms + 1000 * CERT_BACKDATED_S), "recorded", recorded));
+    }
+    screen_summary(s, "%s revoked certificates", COUNT(s->rows_n, "name has", "names have"));
+    if (!all_recorded) {
+        screen_note(s, "next: with a quorum, repeat cert revoke for each one that is not recorded");
+    }
+    return OK;
 }

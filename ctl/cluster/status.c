@@ -47,6 +47,9 @@ static enum status ask(struct ctl *c, int explain, uint64_t until_ms, struct clu
     s = result != NULL && result->status != NULL ? cluster_view_read(result->status, v)
                                                  : STATUS_MALFORMED;
     v->result = result;
+    if (s == OK) {
+        revocations_learn(c, result->status->revoked, result->status->n_revoked);
+    }
     return s == OK ? OK
                    : error_set(e, STATUS_INTERNAL, "%s: the node's answer cannot be read", a->node);
 }

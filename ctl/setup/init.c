@@ -29,6 +29,7 @@
 #include "base/address.h"
 #include "base/clock.h"
 #include "base/must.h"
+#include "base/disk.h"
 #include "base/text.h"
 #include "ctl/client/cert.h"
 #include "ctl/client/ctl.h"
@@ -401,6 +402,25 @@ static enum status ca_make(struct layout_run *r, const char *given)
     return s == OK ? ca_read(r) : s;
 }
 
+/* This machine may know revocations that are newer than the backup. They count only if the new
+ * cluster gets the same CA, because the configuration here may be that of another cluster. */
+static void find_revocations(struct ctl *c)
+{
+    const char *ca = c->arguments.options.ca;
+    char file[PATH_MAX];
+    uint8_t *ours = NULL, *theirs = NULL;
+    size_t size;
+    text_format(file, sizeof(file), "%s/" CERT_CA_FILE, ca != NULL ? ca : "");
+    if (ca == NULL || ctl_configure(c, &(struct error){0}) != OK ||
+        disk_read_file(&disk_posix, file, &ours, &size) != OK ||
+        disk_read_file(&disk_posix, c->config.ca, &theirs, &size) != OK ||
+        strstr((char *)theirs, (char *)ours) == NULL) {
+        c->revoked.n = 0;
+    }
+    free(ours);
+    free(theirs);
+}
+
 static enum status plan(struct layout_run *r, struct ctl *c)
 {
     struct random random;
@@ -418,9 +438,10 @@ static enum status plan(struct layout_run *r, struct ctl *c)
         return OK;
     }
     s = log_key_find_for_file(c, r->snapshot, &r->snapshot_key, &r->error);
-    return s == OK
-               ? restore_plan(r->snapshot, r->snapshot_key.keys, &r->layout, &c->screen, &r->error)
-               : s;
+    find_revocations(c);
+    return s == OK ? restore_plan(r->snapshot, r->snapshot_key.keys, &c->revoked, &r->layout,
+                                  &c->screen, &r->error)
+                   : s;
 }
 
 /* `join` knows only the places of the packages. The pages of a restore are too large for it. */

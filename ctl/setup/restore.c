@@ -24,7 +24,7 @@ struct planning {
     Mq__Layout *layout;
     struct screen *screen;
     struct sentence names;
-    struct buffer revoked; /* an encoded layout with this one field */
+    struct revoked *revoked;
     size_t saved, matched;
     shard_id shared;
 };
@@ -35,10 +35,12 @@ static enum status plan_head(void *arg, const Mq__SnapshotFileHead *m)
     memcpy(&p->cluster, m->cluster_id.data, sizeof(p->cluster));
     p->layout->restored_from = (ProtobufCBinaryData){sizeof(p->cluster), p->cluster.bytes};
     p->shared = m->shared_dict;
-    Mq__Layout part = MQ__LAYOUT__INIT;
-    part.n_revoked = m->n_revoked;
-    part.revoked = m->revoked;
-    return m->n_revoked > 0 ? pack_append(&part.base, &p->revoked) : OK;
+    for (size_t i = 0; i < m->n_revoked; i++) {
+        if (revoked_add(p->revoked, m->revoked[i]) == STATUS_FULL) {
+            return STATUS_FULL;
+        }
+    }
+    return OK;
 }
 
 /* The directory still sends users to the empty shard, which does not know them. */
@@ -87,12 +89,13 @@ static enum status plan_shard(void *arg, const Mq__SnapshotFileShard *m)
     return OK;
 }
 
-enum status restore_plan(const char *file, const struct seal *keys, struct buffer *layout,
-                         struct screen *screen, struct error *e)
+enum status restore_plan(const char *file, const struct seal *keys, struct revoked *revoked,
+                         struct buffer *layout, struct screen *screen, struct error *e)
 {
     Mq__Layout *first = mq__layout__unpack(NULL, layout->size, layout->data);
     struct layout_draft *d = first != NULL ? layout_draft_new(first) : NULL;
-    struct planning p = {.layout = d != NULL ? &d->message : NULL, .screen = screen};
+    struct planning p = {
+        .layout = d != NULL ? &d->message : NULL, .screen = screen, .revoked = revoked};
     struct snapshot_visitor v = {.head = plan_head, .shard = plan_shard, .arg = &p};
     char names[400];
     sentence_init(&p.names, names, sizeof(names));
@@ -103,15 +106,15 @@ enum status restore_plan(const char *file, const struct seal *keys, struct buffe
                       "the topology must have exactly the shards of the snapshot:%s", names);
     } else if (s == OK) {
         d->message.version = 0;
+        d->message.revoked = revoked->list;
+        d->message.n_revoked = revoked->n;
         /* The CA may be that of the old nodes. A node that recovers keeps its certificate. */
         for (size_t i = 0; i < first->n_nodes && first->n_recovered_from == 0; i++) {
             d->message.nodes[i]->issued_ms = first->created_ms - 1000 * (CERT_BACKDATED_S + 2);
         }
         buffer_clear(layout);
         s = pack_append(&d->message.base, layout);
-        s = s == OK ? buffer_append(layout, p.revoked.data, p.revoked.size) : s;
     }
-    buffer_deinit(&p.revoked);
     free(d);
     mq__layout__free_unpacked(first, NULL);
     return s;

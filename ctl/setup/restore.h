@@ -9,14 +9,15 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "ctl/output/screen.h"
+#include "proto/revoked.h"
 #include "proto/seal.h"
 
 /* Both fail as snapshot_file_read does, or with INVALID, NO_MEMORY or an error of the disk. */
 /* Checks the whole file, and gives the shards of `layout`, an encoded layout, their seeds. A shard
  * that the file lacks gets none, and begins empty. The screen, if any, gets the warnings of the
- * file. The layout also gets the revoked certificates. */
-enum status restore_plan(const char *file, const struct seal *keys, struct buffer *layout,
-                         struct screen *screen, struct error *e);
+ * file. `revoked` gets the revocations of the file, and the layout gets all of them. */
+enum status restore_plan(const char *file, const struct seal *keys, struct revoked *revoked,
+                         struct buffer *layout, struct screen *screen, struct error *e);
 /* Writes the pages of each shard into dir/NODE, for each node that keeps its state. The one
  * node of a recovered cluster gets them in `dir`. */
 enum status restore_write(const char *file, const struct seal *keys, const struct buffer *encoded,

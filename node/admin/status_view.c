@@ -23,6 +23,7 @@
 #include "proto/net/loop.h"
 #include "node/net/link.h"
 #include "node/self.h"
+#include "proto/revoked.h"
 
 struct asked {
     uint64_t lag_limit_ms;
@@ -261,6 +262,8 @@ static void fill(struct build *b)
     v->local_majority = b->seen.local && observation_majority_heard(&b->seen);
     v->as_of_ms = b->seen.wall_ms;
     v->delay_max_ms = admin->cluster_config->delay_max_ms;
+    v->revoked = admin->self->revoked->list;
+    v->n_revoked = admin->self->revoked->n;
     v->nodes = b->node_pointers;
     v->shards = b->shard_pointers;
     for (uint32_t i = 0; i < admin->self->layout->nodes_n; i++) {

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from lib.cluster import THREE_NODES
+from lib.holder import Holder
 from lib.wait import eventually
 from lib.wire import dial
 
@@ -108,3 +109,54 @@ def test_the_keys_of_a_node_and_of_a_mail_host_are_shut_out_on_each_port(sites, 
     beijing.feed.stop()  # in the lab only root can read its files
     beijing.feed.start()
     sites.wait_until_equal(ANNA)
+
+
+def revoked(cluster):
+    return {(row["name"], row["recorded"])
+            for row in cluster.ask("cert revocations")["revocations"]}
+
+
+@pytest.mark.seconds(15)
+def test_clusterctl_refuses_a_revoked_node(cluster):
+    cluster.start(THREE_NODES)
+    bj1, sh1, wit1 = cluster.nodes.values()
+    bj1.kill()  # the thief's node never hears of its revocation
+    eventually(lambda: sh1.ctl("cert revoke node bj1 --confirm bj1 --reason stolen"))
+    assert revoked(cluster) == {("bj1", True)}
+
+    cluster.lab.kill([sh1, wit1])
+    bj1.start()
+    eventually(lambda: "is revoked" in cluster.screen("--node bj1 --local members"))
+
+
+@pytest.mark.seconds(40)
+def test_a_revocation_survives_a_restore_and_recover(cluster, lab):
+    def is_refused(holder):
+        return Stolen(lab, holder.certificate).is_refused(sh1.port, NODE_PORT[1])
+
+    cluster.start(THREE_NODES, {"raft.checkpoint_interval": "200ms"})
+    bj1, sh1, wit1 = cluster.nodes.values()
+    eve, mallory = (Holder.operator(cluster, name, "admin") for name in ("eve", "mallory"))
+    old, new, topology = cluster.dir, lab.dir / "new", lab.dir / "topology.ini"
+    cluster.ctl(f"snapshot save {lab.dir}/backup")
+    cluster.change("cert revoke operator eve", confirm="eve")
+
+    print("The backup is older than the revocation.")
+    lab.kill(cluster.nodes.values())
+    topology.write_text(topology.read_text().replace(str(old), str(new)))
+    cluster.ctl(f"snapshot restore {lab.dir}/backup --from {topology} --out {new} --ca {old}/ca")
+    cluster.dir = new
+    for node in cluster.nodes.values():
+        node.dir = new / node.name
+    cluster.tune_nodes()
+    cluster.start_nodes()
+    assert revoked(cluster) == {("eve", True)} and is_refused(eve) and not is_refused(mallory)
+
+    print("No quorum records the next one. Another machine then runs recover.")
+    lab.kill([bj1, wit1])
+    assert "until they restart" in cluster.screen(
+        "cert revoke operator mallory --confirm mallory --reason stolen --timeout 5s")
+    assert revoked(cluster) == {("eve", True), ("mallory", False)}
+    cluster.bind(sh1.ctl("recover --confirm mail-test --reason fire").stdout)
+    assert revoked(cluster) == {("eve", True), ("mallory", True)}
+    assert is_refused(eve) and is_refused(mallory)
