@@ -1046,11 +1046,10 @@ const struct command commands[] = {
      .run = run_cert_issue},
     {.words = "cert renew",
      .summary = "replace certificates by new ones with the same names",
-     .text =
-         "PATH is a certificate, or a directory such as the one from init. Each certificate "
-         "there gets a successor and a new key, in the same files. The old ones stay good until "
-         "they end or are revoked. Install the new files, and run systemctl reload: no "
-         "connection ends.",
+     .text = "PATH is a certificate, or a directory such as the one from init. Each certificate "
+             "there gets a successor and a new key, in the same files. Install the new files, and "
+             "run systemctl reload. When a node first sees a new certificate, it revokes the older "
+             "ones with that name.",
      .args = "PATH",
      .flags = {"ca"},
      .marks = OFFLINE | TABLE,
@@ -1062,7 +1061,7 @@ const struct command commands[] = {
      .text = "Revokes each certificate that was issued with this name until now. Nodes and feeds "
              "close its connections on all ports, and nodes that join later refuse it, too. The "
              "nodes obey even while they have no quorum. To change a key without a gap, run cert "
-             "renew, install the new files, and name the new certificate with --keep.",
+             "renew, and install the new files. --keep spares that new certificate.",
      .args = "node|host|operator NAME",
      .flags = {"keep"},
      .marks = DANGER,

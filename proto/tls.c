@@ -194,6 +194,10 @@ static const char *identity_read(X509 *x, struct tls_identity *out_identity)
     if (why == NULL) {
         found.expires_ms = unix_ms(X509_get0_notAfter(x));
         found.issued_ms = unix_ms(X509_get0_notBefore(x));
+        char unit[sizeof(TLS_RENEWED) + 1] = "";
+        (void)X509_NAME_get_text_by_NID(X509_get_subject_name(x), NID_organizationalUnitName, unit,
+                                        sizeof(unit));
+        found.renewed = strcmp(unit, TLS_RENEWED) == 0;
         serial_write(x, found.serial);
         *out_identity = found;
     }
@@ -667,6 +671,11 @@ const char *tls_alpn(const struct tls *t)
 const struct tls_identity *tls_peer(const struct tls *t)
 {
     return &t->peer;
+}
+
+bool tls_outdated(const struct tls *t, const struct tls_context *now)
+{
+    return now->identity.renewed && t->context->identity.issued_ms < now->identity.issued_ms;
 }
 
 bool tls_revoked(const struct tls *t, char out_text[TLS_REVOKED_TEXT_SIZE])

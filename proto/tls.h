@@ -30,6 +30,7 @@ struct tls_identity {
     char store[NAME_MAX_BYTES + 1]; /* hosts: the mail store that it serves */
     uint64_t expires_ms;            /* Unix time of notAfter */
     uint64_t issued_ms;             /* Unix time of notBefore */
+    bool renewed;                   /* by `cert renew`: its first use revokes the older ones */
     char serial[41];                /* hex, as openssl prints it */
 };
 
@@ -46,6 +47,7 @@ bool tls_identity_parse(const char *uri, size_t size, struct tls_identity *out_i
 enum status tls_identity_format(const struct tls_identity *identity, char uri[TLS_URI_MAX]);
 const char *tls_identity_kind_name(enum tls_identity_kind kind);
 enum tls_identity_kind tls_identity_kind_of(const char *name); /* TLS_NOBODY: there is none */
+#define TLS_RENEWED "renewed" /* the OU of such a subject. Release 1.0.0 refuses an unknown URI */
 #define TLS_WITNESS "witness"
 bool tls_identity_is_witness(const struct tls_identity *i);
 /* Reads the identity from a PEM file. It checks no signature. Errors: NOT_FOUND, PERMISSION or
@@ -101,6 +103,8 @@ const struct tls_identity *tls_peer(const struct tls *t);
 /* True when the certificate of the other side is on the list now. out_text says which one. */
 #define TLS_REVOKED_TEXT_SIZE 160
 bool tls_revoked(const struct tls *t, char out_text[TLS_REVOKED_TEXT_SIZE]);
+/* True when `now` has a renewal of the certificate with which we began this session. */
+bool tls_outdated(const struct tls *t, const struct tls_context *now);
 /* True when the certificate of the other side has ended since the handshake. wall_ms: Unix time. */
 bool tls_expired(const struct tls *t, uint64_t wall_ms);
 const char *tls_error_text(const struct tls *t); /* "certificate has expired", ... */

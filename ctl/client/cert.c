@@ -352,6 +352,12 @@ static bool names_copy(X509 *x, const char *file)
     return ok;
 }
 
+static bool mark_renewed(X509 *x)
+{
+    return X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "OU", MBSTRING_ASC,
+                                      (const unsigned char *)TLS_RENEWED, -1, -1, 0) == 1;
+}
+
 static bool leaf_fill(X509 *x, const struct ca *ca, const struct cert_request *r, const char *san)
 {
     const char *usage = usage_of(r);
@@ -362,7 +368,7 @@ static bool leaf_fill(X509 *x, const struct ca *ca, const struct cert_request *r
            extension_add(x, ca->x, NID_subject_key_identifier, "hash") &&
            extension_add(x, ca->x, NID_authority_key_identifier, "keyid") &&
            (r->like != NULL
-                ? names_copy(x, r->like)
+                ? mark_renewed(x) && names_copy(x, r->like)
                 : san[0] == '\0' || extension_add(x, ca->x, NID_subject_alt_name, san)) &&
            X509_sign(x, ca->key, EVP_sha256()) > 0;
 }

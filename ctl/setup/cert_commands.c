@@ -212,6 +212,7 @@ enum status run_cert_renew(struct ctl *c)
                    COUNT(s->rows_n, "certificate", "certificates"), CERT_DAYS);
     screen_note(s,
                 "next: install each certificate and its key over the old files on its machine. "
-                "Keep the owner and the mode of the key.");
+                "Keep the owner and the mode of the key. The first use of a new certificate "
+                "revokes the old one, on each machine that has it.");
     return status;
 }

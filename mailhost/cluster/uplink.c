@@ -369,8 +369,13 @@ void uplink_reload(struct uplink *u, struct tls_context *tls)
 {
     char text[TLS_REVOKED_TEXT_SIZE];
     u->tls = tls;
-    if (u->client_live && u->client.tls != NULL && tls_revoked(u->client.tls, text)) {
+    if (!u->client_live || u->client.tls == NULL) {
+        return;
+    }
+    if (tls_revoked(u->client.tls, text)) {
         end_connection(u, text);
+    } else if (tls_outdated(u->client.tls, tls)) {
+        end_connection(u, "our certificate was renewed");
     }
 }
 

@@ -78,7 +78,7 @@ struct uplink {
 enum status uplink_start(struct uplink *u, uv_loop_t *loop, const struct setting_list *nodes,
                          struct tls_context *tls, const struct uuid *cluster);
 /* Certificates were read again: the next connection uses `tls`, and one to a node whose certificate
- * is revoked ends. */
+ * is revoked ends. It also ends after a renewal of ours, so that a node revokes the old one. */
 void uplink_reload(struct uplink *u, struct tls_context *tls);
 /* Requests under way complete first; then stopped(). */
 void uplink_stop(struct uplink *u);

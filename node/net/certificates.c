@@ -90,6 +90,8 @@ static void keep_old(struct certificates *c, struct tls_context *old)
             connection_close(connection, STATUS_TLS,
                              "certificates were read again %u times since it began",
                              CERTIFICATES_OLD_MAX);
+        } else if (connection->tls != NULL && tls_outdated(connection->tls, c->self->tls)) {
+            connection_close(connection, STATUS_TLS, "our certificate was renewed");
         }
     }
     tls_context_free(*slot);
@@ -107,8 +109,9 @@ void certificates_reload(struct certificates *c)
         log_error("event=tls.reload_refused message=%s text=\"%s\"", id, e.text);
         return;
     }
-    keep_old(c, c->self->tls);
+    struct tls_context *old = c->self->tls;
     c->self->tls = fresh;
+    keep_old(c, old);
     log_info("event=tls.reloaded expires_ms=%llu",
              (unsigned long long)tls_context_identity(fresh)->expires_ms);
     events_add(c->self->events, "MQ-EVENT-CERTIFICATE", EVENT_OK, c->self->me->name, NULL,

@@ -1,7 +1,8 @@
 /* The node's certificates, and the list of those that are revoked.
  *
  * SIGHUP reads the certificates again. Connections stay with the certificates that they began with.
- * After CERTIFICATES_OLD_MAX reloads they are closed, and the other side connects again. If a
+ * After CERTIFICATES_OLD_MAX reloads they are closed, and the other side connects again. A renewed
+ * certificate closes them at once, so that the other nodes see it, and revoke the old one. If a
  * reload fails, the old certificates stay in use, and `status` shows a finding until a reload
  * succeeds. */
 #ifndef MQ_NODE_CERTIFICATES_H

@@ -15,6 +15,7 @@
 #include "proto/net/loop.h"
 #include "node/rights.h"
 #include "node/self.h"
+#include "proto/revoked.h"
 
 #define SESSION_OUT_BYTES_MAX   (64u * 1024u * 1024u)
 #define SNAPSHOTS_MAX           16u
@@ -159,6 +160,16 @@ static enum session_kind kind_of(const struct session *s, const char *alpn)
     return strcmp(alpn, ALPN_SNAPSHOT) == 0 ? SESSION_SNAPSHOT : SESSION_PENDING;
 }
 
+/* The steward records the new entry in the layout. */
+static void revoke_older(const struct self *self, struct tls_identity *renewed)
+{
+    Mq__Revocation r = {
+        .kind = renewed->kind, .name = renewed->name, .before_ms = renewed->issued_ms};
+    if (revoked_add(self->revoked, &r) == OK) {
+        connection_close_revoked(self->loop);
+    }
+}
+
 /* A session that may not become what it wants keeps its slot among the handshakes. It goes with
  * its next frame or with its time. */
 static void on_ready(struct connection *c)
@@ -169,6 +180,9 @@ static void on_ready(struct connection *c)
     if (!s->local) {
         s->identity = *tls_peer(c->tls);
         *known_slot(l, s->slot.identity) = s->slot.identity;
+    }
+    if (!s->local && s->identity.renewed) {
+        revoke_older(l->self, &s->identity);
     }
     enum session_kind kind = kind_of(s, alpn);
     const struct session_ops *k = &l->kinds[kind];

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from lib.cluster import THREE_NODES
-from lib.holder import Holder
+from lib.holder import NO_POSTFIX, NO_USERS, Holder, start_one_shard
 from lib.wait import eventually
 from lib.wire import dial
 
@@ -53,8 +53,10 @@ def test_an_operator_s_old_key_is_refused_also_by_a_node_that_joins_later(cluste
     eventually(lambda: "of 3 nodes" in " ".join(watcher.log().split()))
 
     renew(cluster, certificate)
-    cluster.change(f"cert revoke operator admin --keep {certificate}", confirm="admin")
+    assert not stolen.is_refused(bj1.port, NODE_PORT[1])  # the new one is not in use yet
+    eventually(lambda: revoked(cluster), equals={("admin", True)})
     eventually(lambda: "connection.revoked" in "".join(revocations(bj1, "operator admin")))
+    cluster.change(f"cert revoke operator admin --keep {certificate}", confirm="admin")
     watcher.kill()
 
     sh1.kill()
@@ -76,17 +78,15 @@ def test_the_keys_of_a_node_and_of_a_mail_host_are_shut_out_on_each_port(sites, 
     shanghai.dovecot.deliver(LI)
     sites.wait_until_equal(ANNA, LI)
 
-    # A reload alone ends no connection. The revocation ends those of the old certificate.
-    stolen = Stolen(lab, bj1.dir / "node.crt")
-    renew(cluster, bj1.dir)
-    os.kill(bj1.pid, signal.SIGHUP)
-    eventually(lambda: "tls.reloaded" in bj1.log())
-    assert not beijing.feed.events("feed.disconnected")
-    cluster.change(f"cert revoke node bj1 --keep {bj1.dir}/node.crt", confirm="bj1")
-    for process in (sh1, wit1, beijing.feed):
-        eventually(lambda: revocations(process, "node bj1"))
-    assert all(stolen.is_refused(sh1.port, alpn, seconds=30) for alpn in NODE_PORT)
-    cluster.wait_until_whole()
+    # The reload of a renewed certificate revokes the old one.
+    for node in (bj1, wit1):
+        stolen = Stolen(lab, node.dir / "node.crt")
+        renew(cluster, node.dir)
+        os.kill(node.pid, signal.SIGHUP)
+        eventually(lambda: (node.name, True) in revoked(cluster))
+        for alpn in NODE_PORT:
+            eventually(lambda: stolen.is_refused(sh1.port, alpn))
+        cluster.wait_until_whole()
     eventually(lambda: len(beijing.feed.events("feed.connected")) >= 2)  # with the new certificate
 
     certificate = beijing.feed.settings["tls.certificate"]
@@ -160,3 +160,23 @@ def test_a_revocation_survives_a_restore_and_recover(cluster, lab):
     cluster.bind(sh1.ctl("recover --confirm mail-test --reason fire").stdout)
     assert revoked(cluster) == {("eve", True), ("mallory", True)}
     assert is_refused(eve) and is_refused(mallory)
+
+
+@pytest.mark.seconds(15)
+def test_a_feed_that_reloads_a_renewed_certificate_ends_the_old_one(cluster, lab):
+    bj1, *_ = start_one_shard(cluster)
+    mx1 = Holder.host(cluster, "mx1", "store1")
+    if os.geteuid() == 0:  # the feed reloads as its own user
+        for path in (cluster.dir, mx1.key.parent, mx1.key):
+            shutil.chown(path, "daemon")
+    feed = mx1.feed({"bj1": bj1.port},
+                    {"tls.ca": shutil.copy(mx1.ca, mx1.key.parent), **NO_POSTFIX, **NO_USERS})
+    eventually(lambda: "event=feed.connected" in feed.log())
+    stolen = Stolen(lab, mx1.certificate)
+    renew(cluster, mx1.certificate)
+    assert revoked(cluster) == set()
+
+    os.kill(feed.pid, signal.SIGHUP)
+    eventually(lambda: revoked(cluster), equals={("mx1", True)})
+    assert stolen.is_refused(bj1.port, NODE_PORT[1])
+    eventually(lambda: feed.log().count("event=feed.connected") >= 2)
