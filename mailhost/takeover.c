@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "mailhost/dovecot/doveadm.h"
+#include "mailhost/helper/uidvalidity.h"
 
 static void advance(struct takeover_user *u, enum status status);
 
@@ -15,7 +16,7 @@ static void advance(struct takeover_user *u, enum status status);
 
 static bool needs_lane(enum takeover_step step)
 {
-    return step == TAKEOVER_LISTS || step == TAKEOVER_RAISES;
+    return step == TAKEOVER_LISTS || step == TAKEOVER_RAISES || step == TAKEOVER_SETTLES;
 }
 
 static void return_lane(struct takeover_user *u)
@@ -123,6 +124,12 @@ static bool has_reported(const Mq__Mailbox *m, const Mq__Home *home)
     return c != NULL && c->reported_ms >= home->since_ms;
 }
 
+static void note_uidvalidity(struct takeover_user *u, uint32_t known)
+{
+    uint32_t above = uidvalidity_plan(clock_wall_ms(&clock_system) / 1000, known, u->generation);
+    u->uidvalidity = above > u->uidvalidity ? above : u->uidvalidity;
+}
+
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct takeover_user *u = r->arg;
@@ -134,6 +141,7 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         u->lacks |= home != NULL && (here != NULL ? here->missing_ms != 0 || here->diverged > 0 ||
                                                         here->messages < home->messages
                                                   : home->messages > 0);
+        note_uidvalidity(u, m->uidvalidity);
         u->facts.recorded++;
         u->facts.behind |= is_behind(u, m, here);
         u->facts.reported += here != NULL;
@@ -166,7 +174,7 @@ static void on_record(struct user_record *r, enum status status)
 static void on_raised(struct dsync *d)
 {
     struct takeover_user *u = container_of(d, struct takeover_lane, dsync)->user;
-    u->facts.raised++;
+    u->facts.raised += u->facts.step == TAKEOVER_RAISES;
     advance(u, d->end == DSYNC_OK ? OK : STATUS_IO);
 }
 
@@ -179,6 +187,13 @@ static enum status raise_next(struct takeover_user *u)
         &u->lane->dsync, u->user->name, b->name,
         (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, room, UINT32_MAX),
         takeover_plan_number(b->modseq, b->others_modseq, room, INT64_MAX));
+}
+
+static enum status settle(struct takeover_user *u)
+{
+    note_uidvalidity(u, 0); /* the record may have no mailbox */
+    return dsync_start(&u->lane->dsync, DSYNC_SETTLE, u->user->name,
+                       &(struct dsync_mailbox){.uidvalidity = u->uidvalidity}, NULL);
 }
 
 /* ---- the new home ---- */
@@ -234,6 +249,7 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
         [TAKEOVER_ASKS] = "the record could not be read",
         [TAKEOVER_RAISES] =
             "Dovecot has not raised the numbers of a mailbox, or emptied a work folder",
+        [TAKEOVER_SETTLES] = "the raised numbers could not be written to the disk",
         [TAKEOVER_CONFIRMS] = "the cluster has not confirmed it"};
     struct takeover *t = u->takeover;
     enum problem_cause cause = end == TAKEOVER_NO_COPY  ? CAUSE_NO_COPY
@@ -274,6 +290,7 @@ static void over(struct takeover_user *u, enum takeover_step end, enum status st
     free(u->boxes);
     u->boxes = NULL;
     u->user = NULL;
+    u->uidvalidity = 0;
     u->facts = (struct takeover_facts){0};
 }
 
@@ -288,6 +305,8 @@ static enum status begin_step(struct takeover_user *u)
             return OK;
         case TAKEOVER_RAISES:
             return raise_next(u);
+        case TAKEOVER_SETTLES:
+            return settle(u);
         case TAKEOVER_CONFIRMS:
             return confirm_after_visit(u);
         default:

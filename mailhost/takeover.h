@@ -51,6 +51,7 @@ struct takeover_user {
     enum status status;   /* of the step */
     uint64_t complete_ms; /* of the old home, before the record was read */
     bool lacks;           /* this store lacks some mail of the old home */
+    uint32_t uidvalidity; /* new folders must get a higher one */
     struct takeover_box *boxes;
     struct takeover_lane *lane; /* NULL: it has none */
     struct list wait;           /* takeover->waiting */

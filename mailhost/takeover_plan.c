@@ -26,7 +26,10 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
             return lacks_copy(f)           ? TAKEOVER_NO_COPY
                    : f->behind             ? TAKEOVER_BEHIND
                    : f->raised < f->listed ? TAKEOVER_RAISES
+                   : f->listed > 0         ? TAKEOVER_SETTLES
                                            : TAKEOVER_CONFIRMS;
+        case TAKEOVER_SETTLES:
+            return TAKEOVER_CONFIRMS;
         default:
             return f->step;
     }

@@ -6,6 +6,7 @@
  *   ASKS      the record: the highest numbers that the other stores have given out
  *   RAISES    UIDNEXT and HIGHESTMODSEQ of each mailbox go above these numbers. The old home may
  *             have given out many more that it never reported, so there is TAKEOVER_ROOM between.
+ *   SETTLES   The counters of UIDVALIDITY rise, too, and all raised numbers are synced.
  *   CONFIRMS  Only now the record has the new home. A visit that is under way ends first.
  *
  * A user without a copy is not taken over, because a mail store that is not mounted looks the same.
@@ -29,6 +30,7 @@ enum takeover_step {
     TAKEOVER_LISTS,
     TAKEOVER_ASKS,
     TAKEOVER_RAISES,
+    TAKEOVER_SETTLES,
     TAKEOVER_CONFIRMS,
     /* The ends. */
     TAKEOVER_TAKEN,

@@ -347,7 +347,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_PUSH:
             return run_mailbox(s, o);
         case DSYNC_RESTORE:
-            return work_folder_restore(s, o, run_mailbox);
+            return work_folder_restore(s, o, run_mailbox) && work_folder_settle(s, o);
         case DSYNC_LIST:
             return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
         case DSYNC_OWN:
@@ -364,10 +364,9 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_WHY:
             return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
-            if (strcmp(o->mailbox.name, "INBOX") == 0) {
-                work_folder_restart_uidvalidity(s, o);
-            }
             return work_folder_raise(s, o, o->mailbox.name);
+        case DSYNC_SETTLE:
+            return work_folder_settle(s, o);
         case DSYNC_PROBE:
             return work_folder_probe(s, o);
         case DSYNC_LEND:

@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,54 +16,68 @@
 #define HEX_DIGITS 8u
 #define LEVELS_MAX 3 /* below the top, as in mailboxes/INBOX/dbox-Mails */
 
-static bool is_old_counter(int top, const char *name, uint64_t now_s)
+uint32_t uidvalidity_plan(uint64_t now_s, uint32_t known, uint64_t generation)
+{
+    uint64_t highest = known > now_s && known - now_s <= UIDVALIDITY_AHEAD_S_MAX ? known : now_s;
+    return (uint32_t)(highest + generation % 1024 * UIDVALIDITY_ROOM);
+}
+
+static bool is_counter(int top, const char *name)
 {
     struct stat st;
     const size_t prefix = strlen(COUNTER ".");
     return strlen(name) == prefix + HEX_DIGITS && strncmp(name, COUNTER ".", prefix) == 0 &&
            strspn(name + prefix, "0123456789abcdef") == HEX_DIGITS &&
-           strtoull(name + prefix, NULL, 16) < now_s &&
            fstatat(top, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) &&
            st.st_size == 0;
 }
 
-/* A race in Dovecot can leave several of them. */
-static bool remove_old_counters(const char *top, uint64_t now_s)
+/* A race in Dovecot can leave several counters, and Dovecot may go on with any of them. */
+static bool raise_counters(const char *top, uint32_t floor)
 {
+    char raised[sizeof(COUNTER ".") + HEX_DIGITS];
     const struct dirent *e;
     int failure = 0;
+    bool found = false;
     DIR *d = opendir(top);
     if (d == NULL) {
         return false;
     }
+    snprintf(raised, sizeof(raised), COUNTER ".%08" PRIx32, floor);
     while ((e = readdir(d)) != NULL) {
-        if (is_old_counter(dirfd(d), e->d_name, now_s) && unlinkat(dirfd(d), e->d_name, 0) != 0) {
-            failure = errno;
+        if (is_counter(dirfd(d), e->d_name)) {
+            found = true;
+            if (strcmp(e->d_name, raised) < 0 &&
+                renameat(dirfd(d), e->d_name, dirfd(d), raised) != 0) {
+                failure = errno;
+            }
         }
     }
     closedir(d);
-    errno = failure;
-    return failure == 0;
+    errno = found ? failure : ENOENT;
+    return errno == 0;
 }
 
-bool uidvalidity_restart(const char *control, uint64_t now_s)
+bool uidvalidity_raise(const char *control, uint32_t floor)
 {
     char path[PATH_MAX];
-    size_t n = strlen(control);
-    if (control[0] != '/' || n + sizeof("/" COUNTER) > sizeof(path)) {
-        errno = EINVAL;
+    struct stat st;
+    size_t n = control[0] == '/' ? strlen(control) : 0;
+    if (n + sizeof("/" COUNTER) > sizeof(path)) {
+        errno = ENAMETOOLONG;
         return false;
     }
     for (int level = 0; level <= LEVELS_MAX && n > 0; level++) {
         snprintf(path, sizeof(path), "%.*s/" COUNTER, (int)n, control);
-        if (access(path, F_OK) == 0) {
+        if (lstat(path, &st) == 0) { /* access() would ignore setfsuid() */
             path[n] = '\0';
-            return remove_old_counters(path, now_s);
+            return raise_counters(path, floor);
         }
-        if (errno != ENOENT) {
+        if (errno != ENOENT && errno != ENOTDIR) {
             return false;
         }
         n = (size_t)((const char *)memrchr(control, '/', n) - control);
     }
-    return true;
+    errno = ENOENT;
+    return false;
 }

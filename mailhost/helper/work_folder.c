@@ -3,10 +3,13 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
+#include <unistd.h>
 #include <xxhash.h>
 
 #include "base/clock.h"
@@ -111,6 +114,11 @@ static uint64_t count_of(struct doveadm_server *s, const char *field, const char
     return strtoull(status_of(s, field, name).text, NULL, 10);
 }
 
+static struct folder_name path_of(struct doveadm_server *s, const char *type, const char *name)
+{
+    return ask(s, WORDS("mailbox path", "-t", type, "--", name));
+}
+
 /* A file that is listed as a folder makes the command fail, but it still prints all others. After a
  * crash an empty work folder may have the GUID of the mailbox that it has become. */
 static bool find_among(struct doveadm_server *s, const char *const *listing,
@@ -198,26 +206,6 @@ bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, co
                "--min-highest-modseq", number(o->mailbox.modseq).text, "--", name);
 }
 
-/* name: of any folder in the namespace. */
-static void restart_uidvalidity(struct doveadm_server *s, const char *name)
-{
-    struct folder_name control = ask(s, WORDS("mailbox path", "-t", "control", "--", name));
-    if (!uidvalidity_restart(control.text, clock_wall_ms(&clock_system) / 1000)) {
-        log_warn("event=helper.uidvalidity_stays user=%s folder=\"%s\" why=\"%s\"", s->user, name,
-                 control.text[0] == '\0' ? s->why : strerror(errno));
-    }
-}
-
-void work_folder_restart_uidvalidity(struct doveadm_server *s, const struct dsync_order *o)
-{
-    struct setting_list more;
-    restart_uidvalidity(s, "INBOX");
-    feed_config_namespaces(s->config, o->user, &more);
-    for (unsigned i = 0; i < more.n; i++) {
-        restart_uidvalidity(s, joined(more.items[i], WORK_REFILL).text);
-    }
-}
-
 bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, const char *uids)
 {
     struct folder_name name = work_folder_name(o, WORK_REJOIN);
@@ -244,6 +232,79 @@ bool work_folder_keep(struct doveadm_server *s, const struct dsync_order *o, con
     return true;
 }
 
+/* ---- raised numbers reach the disk ---- */
+
+/* Syncs the file system that has this directory, or would have it. An empty path needs nothing. */
+static bool sync_disk(struct folder_name path)
+{
+    for (char *slash; (slash = strrchr(path.text, '/')) != NULL; *slash = '\0') {
+        int fd = open(path.text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd >= 0) {
+            int failure = syncfs(fd) == 0 ? 0 : errno;
+            close(fd);
+            errno = failure;
+            return failure == 0;
+        }
+        if (errno != ENOENT && errno != ENOTDIR) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns an errno, or 0. ENOENT: the disks are synced, but there is no counter. */
+static int settle_files(struct folder_name control, struct folder_name index, uint32_t floor)
+{
+    int failure = uidvalidity_raise(control.text, floor) ? 0 : errno;
+    bool synced = sync_disk(control) && (strcmp(index.text, control.text) == 0 || sync_disk(index));
+    return synced ? failure : errno;
+}
+
+/* name: of any folder in the namespace. NFS with root_squash lets in only the user. */
+static int settle_namespace(struct doveadm_server *s, const char *name, uint32_t floor)
+{
+    struct folder_name control = path_of(s, "control", name), index = path_of(s, "index", name);
+    struct doveadm_account user;
+    int failure = settle_files(control, index, floor);
+    if ((failure == EACCES || failure == EPERM) && doveadm_server_account(s, &user)) {
+        (void)setfsgid(user.gid);
+        (void)setfsuid(user.uid);
+        failure = settle_files(control, index, floor);
+        (void)setfsuid(geteuid());
+        (void)setfsgid(getegid());
+    }
+    return failure;
+}
+
+bool work_folder_settle(struct doveadm_server *s, const struct dsync_order *o)
+{
+    uint64_t now_s = clock_wall_ms(&clock_system) / 1000;
+    uint32_t floor = uidvalidity_plan(now_s, o->mailbox.uidvalidity, 0);
+    struct setting_list more;
+    feed_config_namespaces(s->config, o->user, &more);
+    for (unsigned i = 0; i <= more.n; i++) {
+        struct folder_name probe = joined(i == 0 ? o->names.prefix : more.items[i - 1],
+                                          work_folder_own(&o->names, WORK_PROBE).text);
+        const char *name = i == 0 ? "INBOX" : probe.text;
+        int failure = settle_namespace(s, name, floor);
+        if (failure == ENOENT) { /* Dovecot makes the counter with a folder, if it uses one */
+            (void)RUN(s, "mailbox create", "--", probe.text);
+            failure = settle_namespace(s, probe.text, floor);
+            remove_named(s, probe);
+            (void)settle_namespace(s, name, floor); /* or a power cut brings the folder back */
+        }
+        if (s->lost) {
+            return false;
+        }
+        if (failure != 0 && failure != ENOENT) {
+            log_warn("event=helper.not_settled user=%s why=\"%s\"", s->user, strerror(failure));
+            return doveadm_server_fail(s, DSYNC_FAILED, "cannot raise and sync the numbers: %s",
+                                       strerror(failure));
+        }
+    }
+    return true;
+}
+
 /* ---- a folder takes the place of an empty one ---- */
 
 static bool move_children(struct doveadm_server *s, char separator, const char *from,
@@ -259,11 +320,6 @@ static bool move_children(struct doveadm_server *s, char separator, const char *
         last = child;
     }
     return true;
-}
-
-static struct folder_name path_of(struct doveadm_server *s, const char *type, const char *name)
-{
-    return ask(s, WORDS("mailbox path", "-t", type, "--", name));
 }
 
 /* A failure may leave the INBOX with the next UIDVALIDITY. It keeps its GUID. */

@@ -31,9 +31,10 @@ bool work_folder_find(struct doveadm_server *s, const struct uuid *guid, struct 
 bool work_folder_probe(struct doveadm_server *s, const struct dsync_order *o);
 /* The folder gives new messages at least the numbers of o->mailbox. */
 bool work_folder_raise(struct doveadm_server *s, const struct dsync_order *o, const char *name);
-/* Restarts the counter in each namespace of the user (uidvalidity.h). A failure is only logged,
- * because a user must not stay without mail for it. */
-void work_folder_restart_uidvalidity(struct doveadm_server *s, const struct dsync_order *o);
+/* In each namespace of the user, new folders get a UIDVALIDITY above that of o->mailbox and above
+ * the clock (uidvalidity.h). Then this and all earlier raises are on the disk. Dovecot itself syncs
+ * no raise with sdbox and mdbox. */
+bool work_folder_settle(struct doveadm_server *s, const struct dsync_order *o);
 
 /* At the copy: copies messages of the mailbox into a new WORK_REJOIN. */
 bool work_folder_lend(struct doveadm_server *s, const struct dsync_order *o, const char *uids);

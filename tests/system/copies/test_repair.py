@@ -1,4 +1,6 @@
 """`repair` and `copy seed` make home and copy equal, and lose nothing."""
+import time
+
 import pytest
 
 from lib import repairs
@@ -115,8 +117,13 @@ def test_restore_takes_a_name_that_has_only_folders_below_it(sites, beijing, clu
     beijing.dovecot.adm(f"mailbox delete -e -u {ANNA} Work")
     beijing.feed.start()
     eventually(lambda: "repair" in cluster.details())
+    ordered = int(time.time())
     cluster.change(f"repair {ANNA}", confirm=ANNA)
     assert_all_is_well(sites, ledger)
+
+    # A disk from a backup would have an old counter, so a restore raises it.
+    beijing.dovecot.adm(f"mailbox create -u {ANNA} Later")
+    assert beijing.dovecot.number(ANNA, "uidvalidity", "Later") > ordered
 
 
 @pytest.mark.parametrize("folder", ["INBOX", "Work"])

@@ -88,7 +88,6 @@ def test_a_user_who_waits_for_the_new_home_is_red_and_then_repeats_no_uidvalidit
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     uses_a_new_folder(shanghai)
     assert ledger.reused_numbers() == []
-    assert shanghai.feed.events("helper.uidvalidity_stays") == []
 
 
 @pytest.mark.seconds(100)

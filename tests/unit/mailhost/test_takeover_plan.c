@@ -21,7 +21,8 @@ static void the_gate_closes_first_and_all_numbers_are_raised_before_the_confirma
         {{.step = TAKEOVER_LISTS, .listed = 2}, TAKEOVER_ASKS},
         {{.step = TAKEOVER_ASKS, .listed = 2}, TAKEOVER_RAISES},
         {{.step = TAKEOVER_RAISES, .listed = 2, .raised = 1}, TAKEOVER_RAISES},
-        {{.step = TAKEOVER_RAISES, .listed = 2, .raised = 2}, TAKEOVER_CONFIRMS},
+        {{.step = TAKEOVER_RAISES, .listed = 2, .raised = 2}, TAKEOVER_SETTLES},
+        {{.step = TAKEOVER_SETTLES, .listed = 2, .raised = 2}, TAKEOVER_CONFIRMS},
         {{.step = TAKEOVER_CONFIRMS, .listed = 2, .raised = 2}, TAKEOVER_TAKEN},
     };
     CHECK_ROWS(rows);
