@@ -118,12 +118,6 @@ static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
     return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
 }
 
-static bool has_reported(const Mq__Mailbox *m, const Mq__Home *home)
-{
-    const Mq__StoreCursor *c = home != NULL ? user_record_store(m, home->store) : NULL;
-    return c != NULL && c->reported_ms >= home->since_ms;
-}
-
 static void note_uidvalidity(struct takeover_user *u, uint32_t known)
 {
     uint32_t above = uidvalidity_plan(clock_wall_ms(&clock_system) / 1000, known, u->generation);
@@ -146,9 +140,6 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         u->facts.behind |= is_behind(u, m, here);
         u->facts.reported += here != NULL;
         u->facts.found += here != NULL && b != NULL;
-        if (b != NULL) {
-            b->home_reported = has_reported(m, result->home);
-        }
         for (size_t k = 0; b != NULL && k < m->n_stores; k++) {
             const Mq__StoreCursor *c = m->stores[k];
             if (c != here) {
@@ -182,7 +173,7 @@ static enum status raise_next(struct takeover_user *u)
 {
     const struct takeover_box *b = &u->boxes[u->facts.raised];
     uint64_t room =
-        takeover_plan_room(u->takeover->homes->recovered, b->home_reported, u->generation);
+        takeover_plan_room(u->takeover->homes->recovered, u->user->fails_over, u->generation);
     return dsync_start_raise(
         &u->lane->dsync, u->user->name, b->name,
         (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, room, UINT32_MAX),
@@ -215,8 +206,8 @@ static enum status confirm(struct takeover_user *u)
     return user_record_confirm(&u->confirm, u->takeover->uplink, &m);
 }
 
-/* A visit under way may have read the old numbers. If it reported them after the confirmation,
- * has_reported() of the next home would take them for the raised ones. */
+/* A visit under way may have read the old numbers. They should not reach the record as the first
+ * report of the new home. */
 static enum status confirm_after_visit(struct takeover_user *u)
 {
     const struct feed_user *visited = roster_find(u->takeover->roster, u->user->name);

@@ -30,7 +30,6 @@ struct takeover_box {
     struct uuid guid;
     uint32_t uidnext, others_uidnext;
     uint64_t modseq, others_modseq;
-    bool home_reported; /* the old home has reported it since it became the home */
     char *name;
 };
 

@@ -37,10 +37,10 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
 
 /* Four rooms cover a few repeated tries of the old home. That home may have taken this larger room,
  * too, so the generation keeps the two apart. */
-uint64_t takeover_plan_room(bool recovered, bool home_reported, uint64_t generation)
+uint64_t takeover_plan_room(bool recovered, bool fails_over, uint64_t generation)
 {
     return (recovered ? TAKEOVER_ROOM_RECOVERED : TAKEOVER_ROOM) +
-           (home_reported ? 0 : (4 + generation % 16) * TAKEOVER_ROOM);
+           (fails_over ? (4 + generation % 16) * TAKEOVER_ROOM : 0);
 }
 
 uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t room, uint64_t max)

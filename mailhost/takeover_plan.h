@@ -52,9 +52,10 @@ struct takeover_facts {
 };
 
 enum takeover_step takeover_plan(const struct takeover_facts *f);
-/* A home that has not reported a mailbox yet has raised its numbers by a room of its own, which the
- * record lacks. The next home then needs more. generation: of the next home. */
-uint64_t takeover_plan_room(bool recovered, bool home_reported, uint64_t generation);
+/* A lost home may have raised its numbers by a room of its own, which the record lacks. A report
+ * proves nothing, because one with the old numbers can arrive late. So each failover needs more
+ * room than a switchover. generation: of the next home. */
+uint64_t takeover_plan_room(bool recovered, bool fails_over, uint64_t generation);
 /* The next UID or MODSEQ of a mailbox. own: what this store has. others: the highest that another
  * store has reported. The result is at most `max`, and never below `own`. */
 uint64_t takeover_plan_number(uint64_t own, uint64_t others, uint64_t room, uint64_t max);

@@ -104,3 +104,5 @@ def test_a_power_cut_right_after_a_takeover_reuses_no_uid(sites, beijing, shangh
     all_write(at=shanghai)
     assert ledger.reused_numbers() == []
     assert shanghai.dovecot.number(uncounted, "uidvalidity", "Sent") > ahead + 1
+    # Beijing might have become the home a moment before, whatever it has reported.
+    assert shanghai.dovecot.number(uncounted, "uidnext") > 500000

@@ -78,13 +78,13 @@ static void the_new_numbers_leave_room_for_mail_that_was_never_reported(void)
     }
 }
 
-static void a_home_that_has_not_reported_its_numbers_is_passed_by(void)
+static void a_failover_passes_the_room_that_the_lost_home_has_taken(void)
 {
     for (uint64_t generation = 2; generation < 100; generation++) {
-        uint64_t next = takeover_plan_room(false, false, generation + 1);
-        CHECK_EQ(takeover_plan_room(false, true, generation), TAKEOVER_ROOM);
+        uint64_t next = takeover_plan_room(false, true, generation + 1);
+        CHECK_EQ(takeover_plan_room(false, false, generation), TAKEOVER_ROOM);
         CHECK(next > 4 * TAKEOVER_ROOM);
-        CHECK(next != takeover_plan_room(false, false, generation));
+        CHECK(next != takeover_plan_room(false, true, generation));
     }
 }
 
@@ -103,5 +103,5 @@ CHECK_MAIN
     RUN(a_failure_or_another_order_ends_each_step_before_the_confirmation);
     RUN(a_user_without_a_copy_waits_for_a_first_mailbox);
     RUN(the_new_numbers_leave_room_for_mail_that_was_never_reported);
-    RUN(a_home_that_has_not_reported_its_numbers_is_passed_by);
+    RUN(a_failover_passes_the_room_that_the_lost_home_has_taken);
 }
