@@ -501,6 +501,7 @@ static void tick_lease(struct feed *f)
     l->host.probed = probes_have_passed(&f->probes);
     l->host.full = f->gate.disk_full;
     l->host.denies = routes_can_deny(&f->routes);
+    l->host.confirmed = routes_current(&f->routes);
     l->host.mapped = l->state.place.lost && l->state.place.stage == PAIR_MOVED &&
                      l->seen_loop_ms != 0 && routes_written(&f->routes, l->seen_loop_ms) &&
                      (f->shadows == NULL || shadows_are_cleared(f->shadows, l->seen_loop_ms));

@@ -21,12 +21,14 @@ static const struct program program = {
         "In the mode auto, mailfeed brings the guard a lease every second. It comes from the "
         "cluster or from the partner, and lasts ten seconds. When it ends, the guard kills each "
         "process in the cgroups. So the partner can take the users, and no user is served twice. "
-        "In other modes the guard does nothing. With shadows it stops Postfix, too, because the "
-        "partner takes over its queue.\n\nA CGROUP is an absolute path, or a name such as "
+        "With shadows it stops Postfix, too, because the partner takes over its queue.\n\nIn the "
+        "modes manual and auto, users may have moved while this host was off. So after a boot the "
+        "guard keeps Dovecot stopped, until mailfeed has confirmed the homes.\n\nA CGROUP is an "
+        "absolute path, or a name such as "
         "system.slice/dovecot.service.\n\nmailguard check says whether the mail server may start. "
         "systemd runs it before Dovecot and Postfix. If the answer is no, the guard starts them "
-        "with the "
-        "next lease.\n\nmailguard serve 2h lets this host serve its own users without a lease. "
+        "as soon as they may run.\n\nmailguard serve 2h lets this host serve its own users without "
+        "a lease, and by the map that it has. "
         "Use it only if you know that the other mail host is off. It ends after this time, with "
         "mailguard serve 0s, with a reboot, or when the cluster moves the users.",
     .options = {{"CGROUP", "what to kill, such as system.slice/dovecot.service"},
@@ -46,6 +48,7 @@ static const struct program program = {
                  "ask the cluster to disarm both hosts, and end. If that fails, stop "
                  "the mail server first"}},
     .files = {{GUARD_STATE_DIRECTORY "/armed", "exists while this host needs a lease"},
+              {GUARD_STATE_DIRECTORY "/routes", "exists while Dovecot must wait after a boot"},
               {GUARD_RUN_DIRECTORY "/" GUARD_SOCKET, "where mailfeed brings the lease"}},
     .see_also = {"mailfeed(8)", "clusterctl(1)"},
 };
@@ -95,8 +98,9 @@ static int run(struct guard_options *o, char **words)
         bool of_postfix = words[1] != NULL && strcmp(words[1], "postfix") == 0;
         bool may = guard_check(o, of_postfix ? GUARD_POSTFIX : GUARD_DOVECOT);
         puts(may ? "The mail server may run."
-                 : "This host has no lease. mailguard starts the mail server when mailfeed brings "
-                   "one.\nIf you know that the other mail host is off: mailguard serve 2h");
+                 : "This host has no lease, or does not know who has moved since it was off.\n"
+                   "mailguard starts the mail server when mailfeed has asked the cluster.\n"
+                   "If you know that the other mail host is off: mailguard serve 2h");
         return !may;
     }
     for (o->servers[GUARD_DOVECOT].cgroups = words; *words != NULL; words++) {

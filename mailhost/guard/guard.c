@@ -1,4 +1,4 @@
-/* One loop around poll(). It syncs only when it arms or disarms, so no disk delays a fence. */
+/* One loop around poll(). It syncs only when a mark changes, so no disk delays a fence. */
 #include "mailhost/guard/guard.h"
 
 #include <errno.h>
@@ -29,6 +29,7 @@ struct guard {
     int state, listener;
     int feed; /* -1: none is connected */
     bool armed, synced, with_postfix;
+    bool routes, confirmed; /* as their files */
     uint64_t until_ms;
     uint64_t stop_ms; /* after a signal: when it ends at the latest; else 0 */
     enum { GUARD_SERVES, GUARD_KILLS, GUARD_FENCED } phase;
@@ -110,8 +111,11 @@ static void note_stopped(const struct guard_options *o, enum guard_server server
 bool guard_check(const struct guard_options *o, enum guard_server server)
 {
     uint64_t now_ms = clock_boot_ms();
-    if (!has_mark(o, "armed") || (server == GUARD_POSTFIX && !has_mark(o, "postfix")) ||
-        now_ms < read_time(o, "lease") || forced_ms(o, now_ms) > 0) {
+    bool leased = !has_mark(o, "armed") || (server == GUARD_POSTFIX && !has_mark(o, "postfix")) ||
+                  now_ms < read_time(o, "lease");
+    bool mapped =
+        server == GUARD_POSTFIX || read_time(o, "confirmed") != 0 || !has_mark(o, "routes");
+    if ((leased && mapped) || forced_ms(o, now_ms) > 0) {
         return true;
     }
     note_stopped(o, server);
@@ -140,10 +144,10 @@ static struct cgroup_count each_cgroup(const struct guard *g, enum guard_server 
     return count;
 }
 
-static void fence(struct guard *g)
+static void fence(struct guard *g, bool with_postfix)
 {
     struct cgroup_count found = {0};
-    for (enum guard_server s = 0; s < (g->with_postfix ? GUARD_SERVERS : GUARD_POSTFIX); s++) {
+    for (enum guard_server s = 0; s < (with_postfix ? GUARD_SERVERS : GUARD_POSTFIX); s++) {
         struct cgroup_count killed = each_cgroup(g, s, cgroup_kill);
         if (killed.processes > 0) {
             note_stopped(g->o, s);
@@ -188,13 +192,22 @@ static void serve(struct guard *g)
     start_if_stopped(g->o, GUARD_POSTFIX);
 }
 
+static bool awaits_map(const struct guard *g)
+{
+    return g->routes && !g->confirmed;
+}
+
 static void enforce(struct guard *g)
 {
     uint64_t now_ms = clock_boot_ms();
-    if (g->armed && now_ms >= g->until_ms && forced_ms(g->o, now_ms) == 0) {
-        fence(g);
-    } else {
+    bool leased = !g->armed || now_ms < g->until_ms;
+    if ((leased && !awaits_map(g)) || forced_ms(g->o, now_ms) > 0) {
         serve(g);
+    } else if (leased) { /* Postfix needs no map: it queues the mail */
+        fence(g, false);
+        start_if_stopped(g->o, GUARD_POSTFIX);
+    } else {
+        fence(g, g->with_postfix);
     }
 }
 
@@ -225,14 +238,24 @@ static void set_armed(struct guard *g, bool armed)
     }
 }
 
-/* If this fails, Postfix may start without a lease after a reboot, and is killed then. */
-static void set_with_postfix(struct guard *g, bool with)
+/* A full or failing disk may lose the mark. The server then starts too early after a reboot. */
+static void set_mark(struct guard *g, const char *name, bool *mark, bool set)
 {
-    if (with != g->with_postfix) {
-        g->with_postfix = with;
-        (void)(with ? mknodat(g->state, "postfix", S_IFREG | 0644, 0)
-                    : unlinkat(g->state, "postfix", 0));
+    if (set != *mark) {
+        *mark = set;
+        (void)(set ? mknodat(g->state, name, S_IFREG | 0644, 0) : unlinkat(g->state, name, 0));
         (void)fsync(g->state);
+    }
+}
+
+/* A host that begins to route keeps its Dovecot, so a new mark counts from the next boot on. */
+static void set_map(struct guard *g, enum guard_map map)
+{
+    if (!g->confirmed && (map != GUARD_MAP_OLD || !g->routes)) {
+        g->confirmed = write_time(g->o, "confirmed", 1);
+    }
+    if (g->confirmed) {
+        set_mark(g, "routes", &g->routes, map != GUARD_MAP_UNUSED);
     }
 }
 
@@ -246,7 +269,7 @@ static struct guard_report obey(struct guard *g, const struct guard_order *order
     if (order->word != GUARD_KEEP) {
         set_armed(g, order->word != GUARD_DISARM);
     }
-    if (order->word == GUARD_REFUSE || order->word == GUARD_DISARM) {
+    if (order->word == GUARD_REFUSE || (order->word == GUARD_DISARM && !awaits_map(g))) {
         (void)unlink(path_of(g->o->run, "forced").text);
     }
     enforce(g);
@@ -255,7 +278,8 @@ static struct guard_report obey(struct guard *g, const struct guard_order *order
         .traits = (g->armed && g->synced ? GUARD_ARMED : 0u) |
                   (g->phase != GUARD_SERVES ? GUARD_FENCES : 0u) |
                   (found.dovecot && !found.unfit ? GUARD_SEES_DOVECOT : 0u) |
-                  (g->stop_ms != 0 ? GUARD_STOPS : 0u),
+                  (g->stop_ms != 0 ? GUARD_STOPS : 0u) | GUARD_KNOWS_MAPS |
+                  (awaits_map(g) ? GUARD_AWAITS_MAP : 0u),
         .number = order->number,
         .forced_ms = forced_ms(g->o, now_ms)};
 }
@@ -270,14 +294,18 @@ static void hang_up(struct guard *g)
 
 static void hear_feed(struct guard *g)
 {
+    const uint64_t added = GUARD_WITH_POSTFIX | GUARD_MAP_BITS;
     struct guard_order order;
     if (recv(g->feed, &order, sizeof(order), MSG_TRUNC) != sizeof(order) ||
-        (order.word & ~(uint64_t)GUARD_WITH_POSTFIX) > GUARD_REFUSE) {
+        (order.word & ~added) > GUARD_REFUSE) {
         hang_up(g);
         return;
     }
-    set_with_postfix(g, (order.word & GUARD_WITH_POSTFIX) != 0);
-    order.word &= ~(uint64_t)GUARD_WITH_POSTFIX;
+    set_mark(g, "postfix", &g->with_postfix, (order.word & GUARD_WITH_POSTFIX) != 0);
+    if ((order.word & GUARD_MAP_BITS) != 0) {
+        set_map(g, (enum guard_map)(order.word & GUARD_MAP_BITS));
+    }
+    order.word &= ~added;
     struct guard_report report = obey(g, &order);
     if (send(g->feed, &report, sizeof(report), MSG_NOSIGNAL) < 0) {
         hang_up(g);
@@ -343,8 +371,9 @@ static void fence_for_good(struct guard *g)
 {
     (void)write_time(g->o, "lease", 0);
     (void)write_time(g->o, "forced", 0);
+    fence(g, g->with_postfix); /* a wait for the map has spared Postfix */
     for (unsigned ms = 0; ms < GUARD_STOP_MS && g->phase != GUARD_FENCED; ms += GUARD_TICK_MS) {
-        fence(g);
+        fence(g, g->with_postfix);
         usleep(GUARD_TICK_MS * 1000);
     }
 }
@@ -353,7 +382,8 @@ static void turn(struct guard *g)
 {
     struct pollfd p[] = {{g->feed, POLLIN, 0}, {g->listener, POLLIN, 0}};
     enforce(g);
-    notify_send("READY=1\nWATCHDOG=1\nSTATUS=%s", !g->armed                  ? "not armed"
+    notify_send("READY=1\nWATCHDOG=1\nSTATUS=%s", awaits_map(g) ? "the map is not confirmed yet"
+                                                  : !g->armed   ? "not armed"
                                                   : g->phase == GUARD_SERVES ? "armed"
                                                                              : "fenced: no lease");
     (void)poll(p, 2, (int)(g->armed ? GUARD_TICK_MS : GUARD_IDLE_MS));
@@ -374,6 +404,8 @@ enum status guard_run(const struct guard_options *o, struct error *e)
     enum status s = open_files(&g, e);
     g.armed = has_mark(o, "armed");
     g.with_postfix = has_mark(o, "postfix");
+    g.routes = has_mark(o, "routes");
+    g.confirmed = read_time(o, "confirmed") != 0;
     g.until_ms = read_time(o, "lease");
     if (s != OK) {
         if (s != STATUS_BUSY) {
@@ -385,7 +417,7 @@ enum status guard_run(const struct guard_options *o, struct error *e)
     signal(SIGTERM, on_signal);
     signal(SIGINT, on_signal);
     signal(SIGCHLD, SIG_IGN);
-    log_info("event=guard.started armed=%d", g.armed);
+    log_info("event=guard.started armed=%d awaits_map=%d", g.armed, awaits_map(&g));
     while (g.stop_ms == 0 || (g.armed && clock_boot_ms() < g.stop_ms)) {
         turn(&g);
     }

@@ -4,15 +4,20 @@
  *   the feed orders "serve until" (guard_message.h) -> no later order comes -> each process of the
  *   cgroups is killed, again and again -> an order comes -> the start command runs
  *
- * Only an armed guard does that. All that it knows is in files, so a guard that has crashed goes on
- * where it was, and `mailguard check` needs no guard that runs:
+ * Only an armed guard does that. But users may have moved while the host was off. So after a boot
+ * each guard of a host that routes keeps Dovecot stopped, until the feed confirms the map.
+ *
+ * All that it knows is in files, so a guard that has crashed goes on where it was, and `mailguard
+ * check` needs no guard that runs:
  *
  *   STATE/armed    exists while it is armed; synced
  *   STATE/postfix  exists while the fence is for Postfix, too (docs/design/shadows.md); synced
+ *   STATE/routes   exists while Dovecot needs a confirmed map after a boot; synced
+ *   RUN/confirmed  exists when this boot needs no further confirmation
  *   RUN/syncing    exists until a change of STATE/armed is synced
  *   RUN/lease      the end of the lease
  *   RUN/forced     the end of `mailguard serve`
- *   RUN/stopped    exists when the mail server must be started with the next lease. Postfix has
+ *   RUN/stopped    exists when the mail server must be started as soon as it may. Postfix has
  *                  RUN/stopped-postfix */
 #ifndef MQ_MAILHOST_GUARD_GUARD_H
 #define MQ_MAILHOST_GUARD_GUARD_H
@@ -41,9 +46,10 @@ struct guard_options {       /* all borrowed */
 /* Runs until SIGTERM or SIGINT. A guard that is still armed then fences before it returns. An error
  * comes only from the start: BUSY if another guard runs, NOT_FOUND, or the status of an errno. */
 enum status guard_run(const struct guard_options *o, struct error *e);
-/* May the mail server start now? If not, the guard starts it with the next lease. */
+/* May the mail server start now? If not, the guard starts it as soon as it may. */
 bool guard_check(const struct guard_options *o, enum guard_server server);
-/* The host serves without a lease for so long; 0 ends that. Fails with the status of an errno. */
+/* The host serves for so long, without a lease or a confirmed map; 0 ends that. Fails with the
+ * status of an errno. */
 enum status guard_force(const struct guard_options *o, uint64_t for_ms, struct error *e);
 
 #endif

@@ -18,6 +18,14 @@ enum guard_word {
 
 #define GUARD_WITH_POSTFIX 0x100u /* added to the word: the partner would replay this queue */
 
+/* Added to the word, but only for a guard with GUARD_KNOWS_MAPS: an older one would hang up. */
+enum guard_map {
+    GUARD_MAP_UNUSED = 0x1000, /* the mode is `observe` */
+    GUARD_MAP_OLD = 0x2000,    /* users may have moved, and the map does not say so yet */
+    GUARD_MAP_CONFIRMED = 0x3000
+};
+#define GUARD_MAP_BITS 0x3000u
+
 struct guard_order {
     uint64_t word;     /* enum guard_word */
     uint64_t until_ms; /* the end of the lease. An earlier one than before changes nothing */
@@ -28,7 +36,9 @@ enum guard_trait {
     GUARD_ARMED = 1, /* on its disk, too */
     GUARD_FENCES = 2,
     GUARD_SEES_DOVECOT = 4, /* in its cgroups, which it may kill */
-    GUARD_STOPS = 8         /* it waits for GUARD_DISARM, and then ends */
+    GUARD_STOPS = 8,        /* it waits for GUARD_DISARM, and then ends */
+    GUARD_KNOWS_MAPS = 16,
+    GUARD_AWAITS_MAP = 32 /* the host routes, and its map was not confirmed since the boot */
 };
 
 struct guard_report {

@@ -35,6 +35,15 @@ static void hang_up(struct lease *l)
         close(l->guard);
     }
     l->guard = -1;
+    l->report.traits &= ~(uint64_t)GUARD_KNOWS_MAPS; /* the next guard may be an older one */
+}
+
+/* A host that has not heard the mode yet may be a rebuilt one. */
+static enum guard_map map_state(const struct lease *l)
+{
+    return l->homes->mode == MODE_OBSERVE ? GUARD_MAP_UNUSED
+           : l->host.confirmed            ? GUARD_MAP_CONFIRMED
+                                          : GUARD_MAP_OLD;
 }
 
 static void tell_guard(struct lease *l)
@@ -42,6 +51,7 @@ static void tell_guard(struct lease *l)
     struct sockaddr_un a = {.sun_family = AF_UNIX};
     struct guard_order order = lease_plan_order(&l->state);
     order.word |= l->config->shadow != SHADOWS_OFF ? GUARD_WITH_POSTFIX : 0;
+    order.word |= guard_has(l, GUARD_KNOWS_MAPS) ? map_state(l) : 0;
     if (l->guard < 0) {
         memcpy(a.sun_path, l->config->guard_socket, sizeof(l->config->guard_socket));
         l->guard = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -223,7 +233,8 @@ void lease_tick(struct lease *l)
         return;
     }
     hear_guard(l);
-    if (!guard_has(l, GUARD_FENCES)) {
+    /* A host that has a lease, and gets no map, must not keep its users without mail. */
+    if (!guard_has(l, GUARD_FENCES) || now_ms < l->state.until_ms) {
         l->sick_ms = l->host.sick ? l->sick_ms + now_ms - l->ticked_ms : 0;
     }
     /* When a fault of both sites ends, the host that recovers first must not take the other's

@@ -27,6 +27,7 @@ struct lease_host {
     bool denies;         /* its map can keep a user out */
     bool probed;         /* Dovecot has passed a probe since the feed began */
     bool mapped;         /* the map has all moves that were ordered before lease.seen_loop_ms */
+    bool confirmed;      /* the map has all moves that were ordered before the feed began */
     bool sick;           /* Dovecot does not answer, or fails its probes */
     bool full;           /* a disk of the mail has less room than [copy] disk_reserve */
     uint64_t answers_ms; /* Dovecot has answered after this time of the loop */

@@ -10,6 +10,7 @@ from lib.lab import Process, run
 from lib.wait import eventually
 
 KEEP, DISARM, ARM, REFUSE = range(4)
+MAP_UNUSED, MAP_OLD, MAP_CONFIRMED = 0x1000, 0x2000, 0x3000
 ARMED, FENCES = 1, 2
 FORKS = 'echo $$ >"$0/cgroup.procs"; while :; do setsid sleep 1000 & sleep 0.1; done'
 pytestmark = pytest.mark.root
@@ -76,6 +77,37 @@ def test_a_guard_that_ends_while_it_is_armed_fences_first(lab):
     assert order(lab, ARM) == ARMED
     assert guard.stop() == 0 and cgroup.processes() == []
     run(*guard.command, "check", code=1)
+
+
+@pytest.mark.seconds(4)
+def test_after_a_boot_a_host_that_routes_waits_for_its_map(lab):
+    def boots():
+        guard.kill()
+        (lab.dir / "confirmed").unlink()
+        return start_guard(lab, cgroup)
+
+    cgroup = Cgroup(lab, hierarchies()[0])
+    guard = start_guard(lab, cgroup)
+    assert order(lab, KEEP | MAP_OLD) == 0  # it begins to route
+    guard = boots()
+    run(*guard.command, "check", code=1)
+    run(*guard.command, "check", "postfix")
+    assert order(lab, DISARM) == order(lab, DISARM | MAP_OLD) == FENCES
+    assert order(lab, ARM | MAP_OLD, seconds=9) == ARMED | FENCES
+    assert not (lab.dir / "started").exists()
+
+    run(*guard.command, "serve", "1h")
+    assert order(lab, DISARM | MAP_OLD) == 0
+    run(*guard.command, "serve", "0s")
+    assert order(lab, KEEP | MAP_OLD) == FENCES
+    assert order(lab, KEEP | MAP_CONFIRMED) == 0
+    guard.kill()
+    guard = start_guard(lab, cgroup)
+    assert order(lab, KEEP | MAP_OLD) == 0  # a restart of guard and feed is no boot
+
+    assert order(lab, KEEP | MAP_UNUSED) == 0
+    guard = boots()
+    run(*guard.command, "check")
 
 
 @pytest.mark.seconds(2)
