@@ -1,6 +1,5 @@
 /* mailfeed CONFIG: reads the command line and the file, runs the loop, ends with what the feed
- * says. Exit codes: 0 done; 1 when --once, configure or erase has failed; 64 usage; 78
- * configuration. */
+ * says. Exit codes: 0 done; 1 when --once or a command has failed; 64 usage; 78 configuration. */
 #include <errno.h>
 #include <malloc.h>
 #include <signal.h>
@@ -15,6 +14,7 @@
 #include "mailhost/configure.h"
 #include "mailhost/erase.h"
 #include "mailhost/feed.h"
+#include "mailhost/start_check.h"
 #include "proto/net/notify.h"
 
 #define CONFIG_FILE "/etc/mailquorum/mailfeed.conf"
@@ -28,7 +28,7 @@ static const struct program program = {
         {"mailfeed [--check-config | --once] [--ask SOCKET] [--debug] CONFIG",
          "mailfeed configure [--yes] [--shadows | --print | --undo | --undo-postfix] [CONFIG]",
          "mailfeed erase USER [--yes] [CONFIG]", "mailfeed wait [CONFIG | --queue DIRECTORY]",
-         "mailfeed --helper CONFIG | --print-config"},
+         "mailfeed check [CONFIG]", "mailfeed --helper CONFIG | --print-config"},
     .text =
         "mailfeed runs on a mail host, beside Dovecot and Postfix. It reads the mailboxes by IMAP "
         "and reports them to the nodes of the cluster. After a restart it goes on where it "
@@ -43,7 +43,9 @@ static const struct program program = {
         "changes the settings of Postfix by postconf, after it has shown them.\n\nmailfeed wait "
         "ends when the messages that the other site has taken over are out of the queue, or after "
         "60 s. systemd runs it before Postfix. On the host of a container, --queue names the "
-        "absolute path of the queue.\n\nmailfeed erase removes the copy and the "
+        "absolute path of the queue.\n\nmailfeed check fails if this host routes users, and "
+        "Dovecot would not read our file, as after an upgrade to Dovecot 2.4. systemd runs it "
+        "before Dovecot.\n\nmailfeed erase removes the copy and the "
         "kept mail of one user from this host at once. It shows what it removes, and asks. It "
         "refuses a user who is at home here, unless Dovecot no longer knows the user.\n\nmailfeed "
         "is two processes. The feed "
@@ -64,7 +66,7 @@ static const struct program program = {
                 {"--undo-postfix", "configure: remove only those in Postfix"},
                 {"--help", "print this text"}},
     .exits = {{"0", "done"},
-              {"1", "--once could not report everything, or configure or erase has failed"},
+              {"1", "--once could not report everything, or configure, erase or check has failed"},
               {"64", "usage"},
               {"78", "configuration"}},
     .files = {{CONFIG_FILE, "the configuration"},
@@ -263,6 +265,23 @@ static int wait_for_feed(int argc, char **argv)
     return 0;
 }
 
+/* A host without a readable configuration has no feed, so its guard decides. */
+static int check_start(int argc, char **argv)
+{
+    static struct feed_config config;
+    const char *file = argc > 2 ? argv[2] : CONFIG_FILE;
+    if (argc > 3 || file[0] == '-') {
+        return usage(strcmp(file, "--help") == 0 ? stdout : stderr);
+    }
+    if (feed_config_load(file, &config, &(struct error){0}) != OK || start_check_passes(&config)) {
+        return 0;
+    }
+    puts(
+        "Dovecot does not read the settings of Mailquorum, so it would serve users who live "
+        "elsewhere. What to do: run mailfeed configure, and then start Dovecot.");
+    return 1;
+}
+
 static int serve(int argc, char **argv)
 {
     static struct feed_config config;
@@ -335,6 +354,7 @@ int main(int argc, char **argv)
     const char *command = argc > 1 ? argv[1] : "";
     return strcmp(command, "configure") == 0 ? configure(argc, argv)
            : strcmp(command, "erase") == 0   ? erase(argc, argv)
+           : strcmp(command, "check") == 0   ? check_start(argc, argv)
            : strcmp(command, "wait") == 0    ? wait_for_feed(argc, argv)
                                              : serve(argc, argv);
 }

@@ -6,6 +6,7 @@ import time
 import pytest
 
 from lib.cluster import THREE_NODES
+from lib.dovecot import versions
 from lib.lab import run
 from lib.wait import DEADLINE_SECONDS, eventually
 
@@ -25,6 +26,9 @@ class LabHost:
         self.is_armed = site.guard.is_armed
         self.hears_a_quorum = self.node.start
         site.dovecot.before_start = lambda: None  # a boot does not run `mailfeed configure`
+        *loop, check = site.dovecot.init
+        site.dovecot.init = (
+            *loop, f"{check} && {site.feed.ours('mailfeed')} check {site.feed.config_file}")
 
     def goes_off(self, orderly):
         if orderly:
@@ -35,6 +39,22 @@ class LabHost:
     def boots_without_a_quorum(self):
         for program in (self.site.guard, self.site.dovecot, self.site.feed):
             program.start()
+
+    def gets_a_new_dovecot(self):
+        """Debian 13 has only one version. There the new configuration lacks our file."""
+        dovecot, feed = self.site.dovecot, self.site.feed
+        feed.stop()
+        dovecot.kill()
+        if dovecot.version == versions()[-1]:
+            (dovecot.dir / "conf.d/zz-mailquorum.conf").unlink()
+        dovecot.version = versions()[-1]
+        dovecot.write_config()
+        feed.start()
+        dovecot.start()
+
+    def is_configured(self):
+        self.site.feed.configure("--yes")
+        self.site.guard.start_dovecot()
 
     def is_rebuilt(self):
         dovecot, feed = self.site.dovecot, self.site.feed
@@ -72,6 +92,14 @@ class SystemdHost:
         for machine in self._others:
             machine.sh("systemctl stop mailquorumd")
         self.site.come_back()
+
+    def gets_a_new_dovecot(self):
+        """The package of 2.4 lacks the directory through which 2.3 reads our settings."""
+        self.site.sh("""rm -r /usr/lib/dovecot/modules/old-stats ||
+            rm /etc/dovecot/conf.d/zz-mailquorum.conf; systemctl restart dovecot""")
+
+    def is_configured(self):
+        self.site.sh("mailfeed configure --yes; systemctl start dovecot")
 
     def is_rebuilt(self):
         self.site.sh("""systemctl stop mailfeed mailguard dovecot
@@ -143,6 +171,12 @@ def the_old_home_takes_no_write(host, shanghai, cluster, ledger, seconds):
     eventually(lambda: not ledger.client(DORA).logs_in(beijing))
     starts_by_itself(CARL)
 
+    print("Dovecot is upgraded to 2.4.")
+    host.gets_a_new_dovecot()
+    assert not writes(CARL, seconds)
+    host.is_configured()
+    assert writes(CARL, 3 * DEADLINE_SECONDS)
+
     print("The host is rebuilt, and boots before its feed has reached a quorum.")
     host.goes_off(orderly=False)
     moves(DORA)
@@ -156,6 +190,7 @@ def the_old_home_takes_no_write(host, shanghai, cluster, ledger, seconds):
 
 @pytest.mark.seconds(120, full=200)
 def test_dovecot_waits_for_the_homes(sites, beijing, shanghai, cluster, ledger, full):
+    beijing.dovecot.version = versions()[0]
     sites.start(*USERS, nodes=THREE_NODES, mode="auto")
     the_old_home_takes_no_write(LabHost(beijing), shanghai, cluster, ledger, 15 if full else 3)
 
