@@ -478,9 +478,11 @@ static void start_moves(struct feed *f)
 
 /* ---- the lease ---- */
 
-static bool promises(struct gate *g, const char *to)
+static struct relay_promise promises(struct gate *g, const char *to, struct relay_promise asked)
 {
-    return lease_promises(&((struct feed *)g->arg)->lease, to);
+    struct feed *f = g->arg;
+    return (struct relay_promise){.granted = lease_promises(&f->lease, to),
+                                  .moves = asked.moves != 0 ? homes_moves(&f->homes) : 0};
 }
 
 static void start_lease(struct feed *f)
@@ -501,6 +503,9 @@ static void tick_lease(struct feed *f)
     l->host.probed = probes_have_passed(&f->probes);
     l->host.full = f->gate.disk_full;
     l->host.denies = routes_can_deny(&f->routes);
+    if (l->partner_agrees) {
+        routes_confirm(&f->routes);
+    }
     l->host.confirmed = routes_current(&f->routes);
     l->host.mapped = l->state.place.lost && l->state.place.stage == PAIR_MOVED &&
                      l->seen_loop_ms != 0 && routes_written(&f->routes, l->seen_loop_ms) &&

@@ -116,6 +116,13 @@ bool routes_can_deny(const struct routes *r)
     return is_routing(r) && r->tried >= TRIAL_ALONE;
 }
 
+void routes_confirm(struct routes *r)
+{
+    if (r->first_version == 0) {
+        r->first_version = ++r->version;
+    }
+}
+
 bool routes_current(const struct routes *r)
 {
     return r->first_version != 0 && r->small_version >= r->first_version;
@@ -539,8 +546,8 @@ void routes_tick(struct routes *r)
         r->round_ms = r->count_ms = 0;
     }
     if (has_map(r) && r->mode != MODE_UNKNOWN) {
-        if (r->first_version == 0 && r->homes->watch.whole_ms != 0) {
-            r->first_version = ++r->version;
+        if (r->homes->watch.whole_ms != 0) {
+            routes_confirm(r);
         }
         write_map(r);
         drain(r);

@@ -61,7 +61,7 @@ struct routes {
     uint64_t small_ms;                /* the small file waits until then */
     uint64_t covered_version;         /* the small file needs no change up to this one */
     uint64_t round_ms;                /* when the large file is written again */
-    uint64_t first_version;           /* has what the record said when this feed began */
+    uint64_t first_version;           /* has the homes as they were first confirmed */
     uint64_t noted_ms, noted_version; /* of routes_written() */
     enum failover_mode mode;          /* the map is the same in `auto` and `manual` */
     uint64_t mode_version, mode_ms;   /* mode_ms: from then on the written mode is in force */
@@ -107,7 +107,9 @@ void routes_drain(struct routes *r, struct home_user *u);
 bool routes_drained(const struct routes *r, const struct home_user *u);
 /* Would the map keep a user out? */
 bool routes_can_deny(const struct routes *r);
-/* Has the map followed the record since this feed began? */
+/* The homes are up to date. The routes learn that by themselves when the record says it. */
+void routes_confirm(struct routes *r);
+/* Were the homes confirmed since this feed began, and has the map followed them? */
 bool routes_current(const struct routes *r);
 /* May the mode `manual` begin? */
 bool routes_ready(const struct routes *r);

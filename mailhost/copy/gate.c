@@ -714,11 +714,10 @@ static enum status on_frame(struct connection *c, const struct frame *f)
                : s->list != NULL      ? STATUS_BUSY /* the last run's listing is ending */
                                       : take_begin(s, f);
     }
-    bool granted;
-    if (f->kind == FRAME_MAIL_PROMISE &&
-        relay_read_promise(f, &s->gate->config->cluster, &granted)) {
+    struct relay_promise asked;
+    if (f->kind == FRAME_MAIL_PROMISE && relay_read_promise(f, &s->gate->config->cluster, &asked)) {
         s->used_ms = s->gate->loop->now_ms;
-        relay_promise(c, &s->gate->config->cluster, s->gate->promises(s->gate, s->home));
+        relay_promise(c, &s->gate->config->cluster, s->gate->promises(s->gate, s->home, asked));
         return OK;
     }
     if (f->kind == FRAME_MAIL_SHADOWS && s->gate->shadows != NULL &&

@@ -61,7 +61,7 @@ struct gate {
     struct bytes (*unreadable)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */
     /* The answer to a store that asks for a promise (mailhost/lease/lease.h). */
-    bool (*promises)(struct gate *g, const char *to);
+    struct relay_promise (*promises)(struct gate *g, const char *to, struct relay_promise asked);
     /* Gets each FRAME_MAIL_SHADOWS of the partner, and f == NULL when any connection ends. May be
      * NULL. */
     enum status (*shadows)(struct gate *g, struct connection *c, const struct frame *f);

@@ -137,6 +137,27 @@ void homes_each(struct homes *h, void (*each)(void *arg, struct home_user *u), v
     }
 }
 
+/* A user at the first home does not count, because only one host may know a new name. */
+static void add_move(void *arg, struct home_user *u)
+{
+    const struct known_home *k = &u->home;
+    if (k->generation > 1 || k->closed) {
+        uint64_t home = hash_bytes(HASH_START + k->closed, k->store, strlen(k->store));
+        *(uint64_t *)arg +=
+            home_move_sum(home, (struct bytes){(uint8_t *)u->name, strlen(u->name)}, k->generation);
+    }
+}
+
+uint64_t homes_moves(struct homes *h)
+{
+    uint64_t sum = 1;
+    if (h->mode < MODE_MANUAL || h->config->routes_n != 2) {
+        return 0;
+    }
+    homes_each(h, add_move, &sum);
+    return sum;
+}
+
 static void dispute(struct homes *h, struct home_user *u, bool disputed)
 {
     if (disputed && !list_linked(&u->dispute)) {

@@ -155,6 +155,10 @@ enum mail_end homes_admit(struct homes *h, const char *user, const char *from, u
 void homes_ask(struct homes *h, const char *user);
 /* In no order; also users whose home is not known. */
 void homes_each(struct homes *h, void (*each)(void *arg, struct home_user *u), void *arg);
+/* A sum of all users who have ever moved, or move now. Two hosts with the same sum know of the same
+ * moves. 0: it would prove nothing, because this host does not route, or a third store may have
+ * taken users. It looks at each user. */
+uint64_t homes_moves(struct homes *h);
 /* The user leaves. Only a later generation, or the end of the order, opens it again. */
 void homes_close(struct homes *h, struct home_user *u);
 /* Call this when the record has mail of the user, and no home. */

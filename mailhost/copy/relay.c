@@ -74,21 +74,23 @@ void relay_end(struct relay *r, enum mail_end end, const char *text)
     send_header(&r->connection, FRAME_MAIL_END, &m.base, (struct bytes){0});
 }
 
-void relay_promise(struct connection *c, const struct uuid *cluster, bool granted)
+void relay_promise(struct connection *c, const struct uuid *cluster, struct relay_promise p)
 {
     struct uuid id = *cluster;
     Mq__MailPromise m = MQ__MAIL_PROMISE__INIT;
     m.cluster = (ProtobufCBinaryData){sizeof(id), id.bytes};
-    m.granted = granted;
+    m.granted = p.granted;
+    m.moves = p.moves;
     send_header(c, FRAME_MAIL_PROMISE, &m.base, (struct bytes){0});
 }
 
-bool relay_read_promise(const struct frame *f, const struct uuid *cluster, bool *out_granted)
+bool relay_read_promise(const struct frame *f, const struct uuid *cluster,
+                        struct relay_promise *out)
 {
     Mq__MailPromise *m = mq__mail_promise__unpack(NULL, f->header.size, f->header.data);
     bool valid = f->kind == FRAME_MAIL_PROMISE && m != NULL && m->cluster.len == sizeof(*cluster) &&
                  memcmp(m->cluster.data, cluster->bytes, sizeof(*cluster)) == 0;
-    *out_granted = valid && m->granted;
+    *out = (struct relay_promise){valid && m->granted, valid ? m->moves : 0};
     mq__mail_promise__free_unpacked(m, NULL);
     return valid;
 }

@@ -47,10 +47,16 @@ void relay_dsync_drained(struct relay *r);
 void relay_begin(struct relay *r, const Mq__MailBegin *m, struct bytes payload);
 void relay_end(struct relay *r, enum mail_end end, const char *text);
 
+struct relay_promise { /* as MailPromise of proto/feed.proto */
+    bool granted;
+    uint64_t moves;
+};
+
 /* Sends FRAME_MAIL_PROMISE: the question, or the answer. */
-void relay_promise(struct connection *c, const struct uuid *cluster, bool granted);
+void relay_promise(struct connection *c, const struct uuid *cluster, struct relay_promise p);
 /* false: it is no such frame, or one of another cluster. */
-bool relay_read_promise(const struct frame *f, const struct uuid *cluster, bool *out_granted);
+bool relay_read_promise(const struct frame *f, const struct uuid *cluster,
+                        struct relay_promise *out);
 /* Sends FRAME_MAIL_SHADOWS. false: it has closed the connection instead. */
 bool relay_shadows(struct connection *c, const ProtobufCMessage *m);
 

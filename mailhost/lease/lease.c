@@ -183,10 +183,15 @@ static uint64_t pause_ms(const struct lease *l)
 
 /* ---- the partner ---- */
 
-static void on_promise(struct promise *p, const char *store, bool granted, uint64_t asked_ms)
+static void on_promise(struct promise *p, const char *store, struct relay_promise answer,
+                       uint64_t asked_ms)
 {
     struct lease *l = container_of(p, struct lease, promise);
-    if (granted) {
+    if (answer.moves != 0 && answer.moves == homes_moves(l->homes)) {
+        log_info("event=lease.partner_agrees store=%s", store);
+        l->partner_agrees = true;
+    }
+    if (answer.granted) {
         l->heard_ms = clock_boot_ms();
         lease_plan_promised(&l->state, store, asked_ms);
         tell_guard(l);
@@ -252,10 +257,12 @@ void lease_tick(struct lease *l)
         (l->homes->mode >= MODE_MANUAL || is_armed(l)) && uplink_ready(l->homes->uplink)) {
         ask_quorum(l, now_ms);
     }
-    if (!is_wanted(l)) {
+    bool asks_moves = guard_has(l, GUARD_AWAITS_MAP) && !l->partner_agrees;
+    if (!is_wanted(l) && !asks_moves) {
         dialer_close(&l->promise.dialer);
     } else if (now_ms >= l->promise_ms + HOST_RENEW_MS) {
         l->promise_ms = now_ms;
+        l->promise.moves = asks_moves ? homes_moves(l->homes) : 0;
         promise_ask(&l->promise);
     }
     say_problems(l);

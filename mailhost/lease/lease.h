@@ -53,7 +53,8 @@ struct lease {
     uint64_t recovered_ms; /* see LEASE_RECOVERY_MS */
     uint64_t unseen_ms;    /* loop time since which the guard sees no Dovecot; 0: it sees one */
     bool outside;          /* a Dovecot has answered meanwhile, which would outlive the fence */
-    int guard;             /* -1: not connected */
+    bool partner_agrees; /* it knows the same moves as this host, whose guard has waited for that */
+    int guard;           /* -1: not connected */
     unsigned unanswered;
     struct guard_report report;
 };

@@ -1,26 +1,26 @@
 #include "mailhost/lease/promise.h"
 
 #include "base/clock.h"
-#include "mailhost/copy/relay.h"
 
 #define OUT_BYTES_MAX 4096u
 
 static void send_question(struct dialer *d)
 {
-    container_of(d, struct promise, dialer)->asked_ms = clock_boot_ms();
-    relay_promise(&d->connection, &d->config->cluster, false);
+    struct promise *p = container_of(d, struct promise, dialer);
+    p->asked_ms = clock_boot_ms();
+    relay_promise(&d->connection, &d->config->cluster, (struct relay_promise){.moves = p->moves});
 }
 
 static enum status on_frame(struct dialer *d, const struct frame *f)
 {
     struct promise *p = container_of(d, struct promise, dialer);
     uint64_t asked_ms = p->asked_ms;
-    bool granted;
-    if (asked_ms == 0 || !relay_read_promise(f, &d->config->cluster, &granted)) {
+    struct relay_promise answer;
+    if (asked_ms == 0 || !relay_read_promise(f, &d->config->cluster, &answer)) {
         return STATUS_MALFORMED;
     }
     p->asked_ms = 0;
-    p->answered(p, tls_peer(d->connection.tls)->store, granted, asked_ms);
+    p->answered(p, tls_peer(d->connection.tls)->store, answer, asked_ms);
     return OK;
 }
 

@@ -9,13 +9,16 @@
 #define MQ_MAILHOST_LEASE_PROMISE_H
 
 #include "mailhost/copy/dialer.h"
+#include "mailhost/copy/relay.h"
 
 #define PROMISE_ANSWER_MS 3000u
 
 struct promise {
     /* The owner sets `loop`, `config` and `tls` of the dialer before, and answered(). */
     struct dialer dialer;
-    void (*answered)(struct promise *p, const char *store, bool granted, uint64_t asked_ms);
+    void (*answered)(struct promise *p, const char *store, struct relay_promise answer,
+                     uint64_t asked_ms);
+    uint64_t moves;    /* of the next questions; the owner may change it */
     uint64_t asked_ms; /* by clock_boot_ms(); 0: no question is under way */
 };
 

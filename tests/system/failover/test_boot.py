@@ -171,6 +171,13 @@ def the_old_home_takes_no_write(host, shanghai, cluster, ledger, seconds):
     eventually(lambda: not ledger.client(DORA).logs_in(beijing))
     starts_by_itself(CARL)
 
+    print("Nobody moves, and the partner confirms that.")
+    host.goes_off(orderly=False)
+    host.boots_without_a_quorum()
+    assert writes(CARL, 3 * DEADLINE_SECONDS)
+    assert ledger.client(DORA).logs_in(beijing)
+    host.hears_a_quorum()
+
     print("Dovecot is upgraded to 2.4.")
     host.gets_a_new_dovecot()
     assert not writes(CARL, seconds)
