@@ -323,7 +323,9 @@ static enum status make_map(const struct configure *c, struct error *e)
 {
     const char *name = c->before.routing.group[0] != '\0' ? c->before.routing.group : "dovecot";
     const struct group *group = getgrnam(name);
-    return group != NULL ? map_create(c->config, group->gr_gid, e)
+    /* If Dovecot asks a map that does not exist, the host was rebuilt, and users may have moved. */
+    bool closed = (c->before.facts.traits & STORE_ROUTING) != 0;
+    return group != NULL ? map_create(c->config, group->gr_gid, closed, e)
                          : error_set(e, STATUS_NOT_FOUND,
                                      "Dovecot's default_internal_group %s does not exist", name);
 }

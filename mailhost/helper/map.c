@@ -272,7 +272,7 @@ out:
 /* ---- the directory ---- */
 
 /* New files get the group of a directory with S_ISGID. */
-enum status map_create(const struct feed_config *c, gid_t group, struct error *e)
+enum status map_create(const struct feed_config *c, gid_t group, bool closed, struct error *e)
 {
     char path[PATH_MAX];
     struct stat st;
@@ -289,7 +289,7 @@ enum status map_create(const struct feed_config *c, gid_t group, struct error *e
                          "with the group of Dovecot's auth process. What to do: name a new one",
                          c->map_directory);
     }
-    enum failover_mode mode = map_mode(c);
+    enum failover_mode mode = closed && map_mode(c) == MODE_UNKNOWN ? MODE_MANUAL : map_mode(c);
     enum status s = OK;
     for (const char *const *name = (const char *const[]){MAP_HOMES, MAP_MOVES, NULL};
          s == OK && *name != NULL; name++) {

@@ -57,9 +57,10 @@ enum status map_write_routes(const struct feed_config *c, const char *own, enum 
                              struct error *e);
 /* The mode in MAP_ROUTES. MODE_UNKNOWN: there is no such file. */
 enum failover_mode map_mode(const struct feed_config *c);
-/* Makes the directory, and the files that are missing, for the mode `observe`. It always
- * writes MAP_CALLERS. Only root and `group` may read the files. IO, or the errors above. */
-enum status map_create(const struct feed_config *c, gid_t group, struct error *e);
+/* Makes the directory, and the files that are missing, for the mode `observe`. It always writes
+ * MAP_CALLERS. Only root and `group` may read the files. closed: a new map serves nobody, until the
+ * feed writes it. IO, or the errors above. */
+enum status map_create(const struct feed_config *c, gid_t group, bool closed, struct error *e);
 /* Removes the files, and the directory if it is empty then. */
 void map_remove(const struct feed_config *c);
 

@@ -60,9 +60,10 @@ class LabHost:
         dovecot, feed = self.site.dovecot, self.site.feed
         self.goes_off(orderly=False)
         for path in (*dovecot.homes.iterdir(), feed.settings["feed.state_directory"],
-                     *(dovecot.dir / name for name in ("guard", "map", "conf.d"))):
+                     *(dovecot.dir / name for name in ("guard", "map"))):
             shutil.rmtree(path)
-        feed.configure("--yes")
+        feed.configure("--yes")  # Dovecot's configuration comes from a backup
+        dovecot.start()
         self.site.guard.start()
         feed.start()
         eventually((dovecot.dir / "guard/routes").exists)
@@ -104,8 +105,8 @@ class SystemdHost:
     def is_rebuilt(self):
         self.site.sh("""systemctl stop mailfeed mailguard dovecot
             rm -rf /var/lib/mailfeed /var/lib/mailguard /run/mailguard /var/lib/mailquorum-map \\
-                /srv/vmail/* /etc/dovecot/conf.d/zz-mailquorum.*
-            mailfeed configure --yes; systemctl start mailfeed""")
+                /srv/vmail/*
+            mailfeed configure --yes; systemctl start dovecot mailfeed""")
         eventually(lambda: self.site.sh("test -e /var/lib/mailguard/routes"))
 
 
@@ -189,6 +190,7 @@ def the_old_home_takes_no_write(host, shanghai, cluster, ledger, seconds):
     moves(DORA)
     host.boots_without_a_quorum()
     host.is_rebuilt()
+    assert not writes(DORA, seconds)
     host.goes_off(orderly=False)
     boots_and_waits(DORA)
     starts_by_itself(DORA)
