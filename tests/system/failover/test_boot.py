@@ -34,7 +34,7 @@ class LabHost:
         if orderly:
             self.site.feed.stop()
         self.site.kill()
-        shutil.rmtree(self.site.dovecot.dir / "guard.run")
+        shutil.rmtree(self.site.dovecot.dir / "guard.run", ignore_errors=True)
 
     def boots_without_a_quorum(self):
         for program in (self.site.guard, self.site.dovecot, self.site.feed):
