@@ -1,5 +1,6 @@
 """Something else happens during an automatic failover, or just before it."""
 import re
+import shutil
 import time
 
 import pytest
@@ -7,16 +8,19 @@ import pytest
 from lib.cluster import THREE_NODES
 from lib.wait import DEADLINE_SECONDS, eventually
 
-ANNA, CARL, DORA = "anna@beijing.test", "carl@beijing.test", "dora@beijing.test"
+ANNA, BORIS, CARL, DORA = (f"{name}@beijing.test" for name in ("anna", "boris", "carl", "dora"))
 pytestmark = pytest.mark.root
 
 
 @pytest.mark.seconds(130)
 def test_a_lost_host_that_is_no_copy_any_more_gets_the_moves(sites, beijing, shanghai, cluster,
                                                              link, ledger):
-    """Anna has a folder that is too new for a copy. Carl and Dora have no copy at all."""
+    """Anna has a folder that is too new for a copy. The others have no copy at all.
+
+    Beijing returns with the mail of Carl, and without that of Boris and Dora.
+    """
     # In a Maildir the feed's first probe folder makes an empty INBOX, which would then have a copy.
-    sites.start(ANNA, CARL, DORA, delay_ms=1, nodes=THREE_NODES, mode="auto",
+    sites.start(ANNA, BORIS, CARL, DORA, delay_ms=1, nodes=THREE_NODES, mode="auto",
                 format=cluster.lab.random.choice(("sdbox", "mdbox")))
     anna, carl = ledger.client(ANNA), ledger.client(CARL)
     anna.appends(at=beijing)
@@ -26,23 +30,27 @@ def test_a_lost_host_that_is_no_copy_any_more_gets_the_moves(sites, beijing, sha
     beijing.dovecot.adm(f"mailbox update -u {ANNA} --uid-validity 1000 Junk")  # an old account
     anna.appends(at=beijing, folder="Junk")
     carl.gets_mail_by_lmtp(at=beijing)
-    beijing.dovecot.deliver(DORA)
-    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=3)
+    for user in (BORIS, DORA):
+        beijing.dovecot.deliver(user)
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=4)
 
     beijing.feed.freeze()
     eventually(lambda: cluster.home_of(ANNA), equals="shanghai")
     eventually(sites.stage, equals="moved")  # that changes a setting, and so the plan
     cluster.apply_plan("copy off")
     eventually(lambda: 'to=""' in shanghai.feed.events("copy.partner")[-1])
+    for user in (BORIS, DORA):
+        shutil.rmtree(beijing.dovecot.home(user))
     link.heal()
     beijing.feed.thaw()
     eventually(lambda: cluster.ask("explain")["pairs"], equals=[])
     written, = eventually(lambda: anna.appends(at=beijing))
     assert written in anna.reads(at=shanghai)
 
+    eventually(lambda: carl.reads(at=beijing), equals=[*carl.accepted])
     eventually(lambda: "2 users have no mail" in cluster.findings()["MQ-HOME-CLOSED"]["text"])
 
-    # Dora leaves the company. Shanghai tries both users again, and gives Carl no empty mailbox.
+    # Dora leaves the company. Shanghai tries both users again, and gives Boris no empty mailbox.
     beijing.dovecot.remove_user(DORA)
     eventually(lambda: beijing.dovecot.adm(f"user {DORA}", code=67) is not None)
     shanghai.feed.freeze()
@@ -56,9 +64,9 @@ def test_a_lost_host_that_is_no_copy_any_more_gets_the_moves(sites, beijing, sha
     eventually(lambda: "MQ-ROUTE-USER" not in cluster.findings())
     closed = eventually(lambda: cluster.findings()["MQ-HOME-CLOSED"])
     assert closed["severity"] == "red"
-    assert not carl.logs_in(beijing)
+    assert not ledger.client(BORIS).logs_in(beijing)
     cluster.apply_plan(re.search("clusterctl (switchover .*) --plan", closed["hint"])[1])
-    eventually(lambda: carl.reads(at=beijing), equals=[*carl.accepted])
+    eventually(lambda: ledger.client(BORIS).logs_in(beijing))
     eventually(lambda: "MQ-HOME-CLOSED" not in cluster.findings())
     assert cluster.home_of(ANNA) == "shanghai"
 
