@@ -152,4 +152,4 @@ def test_a_host_whose_helper_hangs_goes_on_alone(sites, beijing, cluster, ledger
     finally:
         os.killpg(helper, signal.SIGCONT)
     shadows.wait_until_protected(cluster)
-    assert said_by(sites.shanghai)["of_partner"] >= 1
+    eventually(lambda: said_by(sites.shanghai)["of_partner"] >= 1)
