@@ -38,8 +38,8 @@ enum outcome {
     OUTCOMES
 };
 
-/* Of one recipient. local(8) expands /etc/aliases and .forward at delivery, so the file may lack
- * the address. "" stands for all to whom local(8) has forwarded under a new queue ID. */
+/* A note has one recipient. The file may lack it: local(8) expands /etc/aliases and .forward at
+ * delivery. The address "" stands for all to whom local(8) has forwarded under a new queue ID. */
 struct note {
     char *address;
     uint64_t at_ms;
