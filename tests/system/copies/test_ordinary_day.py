@@ -89,6 +89,7 @@ def test_an_ordinary_day_pages_nobody_and_lost_mail_pages_once(sites, beijing, s
                 settings={**pager.settings, "raft.election_timeout": "3s"})  # calm() sees each one
     eventually(lambda: ledger.lost(beijing) + ledger.lost(shanghai), equals=[], seconds=300)
     eventually(cluster.says_all_mail_is_twice, seconds=120)
+    eventually(pager.is_quiet)  # a slow first copy pages, and the end of that comes later
     pages_of_the_start = pager.pages("")
 
     # The administrator adds a user, deletes one, and renames one.

@@ -12,3 +12,7 @@ class Pager:
     def pages(self, beginning):
         """Returns the pages that begin so: "red HOME_DOWN", or "ok ENDED: HOME_DOWN"."""
         return [line for line in self._file.read_text().splitlines() if line.startswith(beginning)]
+
+    def is_quiet(self):
+        """No page has come, or the last one says that all is over."""
+        return all(page.startswith(("ok ", "blue ")) for page in self.pages("")[-1:])

@@ -38,7 +38,7 @@ class Ordinary:
         self.users: list[str] = []
         self._survivor: Site | None = None
         self._senders = (f"friend{n}@ledger.test" for n in itertools.count())
-        self._owed_answers: set[str] = set()  # the senders who must learn of the vacation
+        self._answers_max: dict[str, int] = {}  # for each sender who must learn of the vacation
 
     def start(self, **switches: bool) -> None:
         """Returns when all mail is protected. A switch is the name of a trait."""
@@ -122,7 +122,7 @@ class Ordinary:
         if "vacation" in self.traits:
             sender = SENDER if "vacation_memory" in self.traits else next(self._senders)
             self.sends(AWAY, [self.inbox(AWAY)], at, sender, times_max=times_max(AWAY))
-            self._owed_answers.add(sender)
+            self._answers_max[sender] = times_max(sender)  # the answer passes the filter, too
         if "cron" in self.traits:
             root = self._local("root", at)
             with self.ledger.sending(root, [self.inbox(ANNA)], times_max=times_max(root)) as text:
@@ -219,11 +219,12 @@ class Ordinary:
     # ---- what the ledger cannot see
 
     def wrong_answers(self) -> dict[str, int]:
-        """Returns each sender who has not got exactly one answer of the vacation script."""
-        counts = Counter(sender for sender in self._owed_answers
+        """Returns each sender who has got no answer of the vacation script, or too many."""
+        counts = Counter(sender for sender in self._answers_max
                          for text in Foreign(self.outside, sender).texts()
                          if b"Subject: Away" in text)
-        return {sender: counts[sender] for sender in self._owed_answers if counts[sender] != 1}
+        return {sender: counts[sender] for sender, times_max in self._answers_max.items()
+                if not 1 <= counts[sender] <= times_max}
 
     def unmarked(self) -> list[tuple[str, bytes]]:
         """Returns (id, header) of mail for REMOTE that has gone round the milter or the filter."""
