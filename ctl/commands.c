@@ -478,12 +478,14 @@ const struct command commands[] = {
              "new one. The home does not move. If it was moved before, clusterctl status -v asks "
              "you to confirm it.\n\n"
              "A user whose mail was deleted everywhere is removed without this command, after 30 "
-             "days. With - for USER the command reads names from standard input, one on each line.",
+             "days. USER may be a pattern, as for user list. With - the command reads names from "
+             "standard input, one on each line.",
      .args = "USER",
      .marks = LEADER | DANGER,
      .timeout_ms = 600000,
      .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
      .examples = {{"user remove alcie --plan", "what would go out of the record"},
+                  {"user remove '*@old.example' --plan", "the same for all users of a domain"},
                   {"user remove alcie --confirm alcie --reason CHG-93", "remove the user"}},
      .run = run_user_remove},
     {.words = "user move",

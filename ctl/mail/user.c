@@ -55,23 +55,6 @@ static void tell_feeds(struct ctl *c, const char *user)
 
 /* ---- list ---- */
 
-/* Adds the users of a page that match, `left` at most, and returns how many may still come. */
-static uint64_t list_page(struct ctl *c, const Mq__QueryResult *page, uint64_t left,
-                          struct screen *s)
-{
-    const char *pattern = c->arguments.args_n > 0 ? c->arguments.args[0] : "*";
-    for (size_t i = 0; i < page->n_users && left > 0; i++) {
-        const Mq__User *u = page->users[i];
-        if (strncmp(u->name, "queue/", 6) == 0 || fnmatch(pattern, u->name, 0) != 0) {
-            continue; /* clusterctl queue list shows mail queues */
-        }
-        screen_row(s, json_pack("{s:o, s:o}", "user", json_text(u->name), "shard",
-                                json_text(shard_name(c, u->shard))));
-        left--;
-    }
-    return left;
-}
-
 /* The names are sorted, so only those with the plain beginning of the pattern need to be read. The
  * bounds change the last letter of that beginning, and so they stay valid UTF-8. */
 static void narrow(Mq__QueryUsers *q, const char *pattern, char after[BOUND_SIZE],
@@ -88,30 +71,49 @@ static void narrow(Mq__QueryUsers *q, const char *pattern, char after[BOUND_SIZE
     }
 }
 
+enum status user_each(struct ctl *c, const char *pattern, uint64_t left,
+                      enum status (*each)(struct ctl *c, void *arg, const Mq__User *u), void *arg)
+{
+    Mq__QueryUsers body = MQ__QUERY_USERS__INIT;
+    Mq__Query query = QUERY_OF(USERS, users, &body);
+    char after[BOUND_SIZE], until[BOUND_SIZE];
+    struct pages p = {.c = c, .user = "", .shard = SHARD_DIRECTORY, .query = &query};
+    body.limit = PAGE_ROWS;
+    narrow(&body, pattern, after, until);
+    while (left > 0 && pages_next(&p)) {
+        for (size_t i = 0; i < p.page->n_users && left > 0 && p.status == OK; i++) {
+            const Mq__User *u = p.page->users[i];
+            /* clusterctl queue list shows mail queues. */
+            if (strncmp(u->name, "queue/", 6) != 0 && fnmatch(pattern, u->name, 0) == 0) {
+                p.status = each(c, arg, u);
+                left--;
+            }
+        }
+    }
+    return pages_end(&p);
+}
+
+static enum status list_user(struct ctl *c, void *screen, const Mq__User *u)
+{
+    screen_row(screen, json_pack("{s:o, s:o}", "user", json_text(u->name), "shard",
+                                 json_text(shard_name(c, u->shard))));
+    return OK;
+}
+
 enum status run_user_list(struct ctl *c)
 {
     static const struct column columns[] = {
         {"USER", "user", AS_IS}, {"SHARD", "shard", AS_IS}, {0}};
-    Mq__QueryUsers body = MQ__QUERY_USERS__INIT;
-    Mq__Query query = QUERY_OF(USERS, users, &body);
-    char after[BOUND_SIZE], until[BOUND_SIZE];
     const Mq__Layout *f;
-    struct pages p = {.c = c, .user = "", .shard = SHARD_DIRECTORY, .query = &query};
-    uint64_t left = ctl_limit(c);
     if (ctl_layout(c, &f) != OK) {
         return c->error.status;
     }
-    body.limit = PAGE_ROWS;
-    if (c->arguments.args_n > 0) {
-        narrow(&body, c->arguments.args[0], after, until);
-    }
     struct screen *s = ctl_screen(c, "users");
     screen_table(s, "users", columns);
-    while (left > 0 && pages_next(&p)) {
-        left = list_page(c, p.page, left, s);
-    }
+    enum status status = user_each(c, c->arguments.args_n > 0 ? c->arguments.args[0] : "*",
+                                   ctl_limit(c), list_user, s);
     screen_summary(s, "%s", COUNT(s->rows_n, "user", "users"));
-    return pages_end(&p);
+    return status;
 }
 
 /* ---- assign ---- */

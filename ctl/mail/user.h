@@ -10,6 +10,10 @@
 /* The next name on standard input, one a line. false: there are no more. */
 bool user_next_line(char line[USER_LINE_BYTES]);
 
+/* Calls `each` for at most `left` users who match the pattern. An error of `each` ends that. */
+enum status user_each(struct ctl *c, const char *pattern, uint64_t left,
+                      enum status (*each)(struct ctl *c, void *arg, const Mq__User *u), void *arg);
+
 struct user_assignment {
     const char *user, *shard;
     const char *priority;      /* NULL: none */

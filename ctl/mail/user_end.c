@@ -1,6 +1,6 @@
 /* clusterctl user remove USER: the record forgets a user, with mailboxes and dictionary entries.
  *
- * With - for USER the names come from standard input, and the plan is about all of them.
+ * USER may be a pattern. With - the names come from standard input. The plan is about all of them.
  *
  * clusterctl user rename USER NAME: the record of USER is that of NAME from now on.
  *
@@ -112,12 +112,24 @@ static enum status add(struct ctl *c, struct removal *r, const char *user)
 
 /* ---- remove ---- */
 
+static enum status add_match(struct ctl *c, void *removal, const Mq__User *u)
+{
+    return add(c, removal, u->name);
+}
+
 static enum status remove_make(struct plan *p, void *arg)
 {
     struct removal *r = arg;
     char line[USER_LINE_BYTES];
     bool from_input = strcmp(p->name, "-") == 0;
-    enum status s = from_input ? OK : add(p->c, r, p->name);
+    bool is_pattern = strpbrk(p->name, "*?[") != NULL;
+    enum status s = from_input   ? OK
+                    : is_pattern ? user_each(p->c, p->name, UINT64_MAX, add_match, r)
+                                 : add(p->c, r, p->name);
+    if (s == OK && is_pattern && r->n == 0) {
+        s = ctl_refuse(p->c, STATUS_NOT_FOUND,
+                       "no user matches this pattern. clusterctl user list shows the names");
+    }
     while (s == OK && from_input && user_next_line(line)) {
         s = add(p->c, r, line);
     }
