@@ -11,6 +11,8 @@
 
 #include "proto/command.pb-c.h"
 
+/* The record knows which accounts are absent or have ended (proto/states.h). */
+#define FEATURE_LEVEL_ACCOUNTS 2u
 /* Stands for the next release in tests. No release uses it. */
 #define FEATURE_LEVEL_TEST 1000u
 

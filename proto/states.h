@@ -94,7 +94,16 @@ enum home_word {
     /* From the present home: */
     HOME_RELEASES,
     HOME_RECLAIMS, /* it takes a release back; the user waits for another try */
-    HOME_REPAIRS   /* a copy has stranded mail */
+    HOME_REPAIRS,  /* a copy has stranded mail */
+    HOME_TELLS     /* what has become of the account */
+};
+
+/* The account behind a name, as its home sees it. */
+enum account_state {
+    ACCOUNT_OPEN,
+    ACCOUNT_ABSENT, /* Dovecot does not know the name, and the mail is still there */
+    ACCOUNT_ENDED,  /* the mail has gone, too */
+    ACCOUNTS
 };
 
 /* The mail that a run of the copier carries. */

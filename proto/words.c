@@ -736,6 +736,12 @@ const char *words_repair(uint32_t repair)
     return repair < REPAIRS ? names[repair] : "unknown";
 }
 
+const char *words_account(uint32_t account)
+{
+    static const char *const names[] = {"open", "absent", "ended"};
+    return account < ACCOUNTS ? names[account] : "unknown";
+}
+
 const char *words_service(uint32_t service)
 {
     return service == SERVICE_UP ? "up" : service == SERVICE_DOWN ? "down" : "?";

@@ -153,6 +153,7 @@ const char *words_operation(uint32_t kind);
 const char *words_operation_unit(uint32_t kind);
 const char *words_mail_end(uint32_t end);
 const char *words_repair(uint32_t repair);
+const char *words_account(uint32_t account);
 const char *words_mode(uint32_t mode);
 const char *words_service(uint32_t service);
 const char *words_pair_stage(uint32_t stage);

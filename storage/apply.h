@@ -300,6 +300,8 @@ enum progress {
 };
 /* apply_store_forget.c, apply_held.c, apply_user_end.c */
 enum progress apply_store_forget_step(struct apply *a, struct job_row *j, uint32_t *left);
+/* Drops some of the user's mailboxes, and returns how many. */
+uint32_t apply_user_drop_mailboxes(struct apply *a, uint32_t owner, const char *user);
 enum progress apply_user_remove_step(struct apply *a, struct job_row *j, uint32_t *left);
 enum progress apply_held_release_step(struct apply *a, struct job_row *j, uint32_t *left);
 

@@ -3,7 +3,9 @@
  *
  *   begin    the first store at the user's site that reports a mailbox is the home, unless its
  *            feed knows another home, which the record has forgotten. In the mode `manual` no mail
- *            arrives without a home, so such a store also asks for users who have no mailbox
+ *            arrives without a home, so such a store also asks for users who have no mailbox.
+ *            A new name begins at another store if only that one has its mail, or if that one
+ *            has taken over the users of the site
  *   lead     the home leads each mailbox that it has, however long it is silent (apply_store.c)
  *   set      an administrator names the next home, of one user or of all users of a store. Nothing
  *            else changes yet
@@ -16,6 +18,9 @@
  *   repair   an administrator or the home wants home and copy equal again (mailhost/copy/repair.h).
  *            This ends when the feed of the home confirms it. A switchover waits for that, and any
  *            other order ends it
+ *   tell     the home says what has become of the account. The record forgets the mailboxes of an
+ *            absent user, and does not count that user. Such a user moves without a raise, which
+ *            then follows at the return: the home is its own next home for that
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
@@ -29,6 +34,9 @@
 
 #include "proto/home_move.h"
 #include "proto/states.h"
+
+#define CLAIM_CHANGE_MS \
+    10000u /* a home that changed so long before a new name may be its old one */
 
 bool apply_owner_get(struct apply *a, struct bytes user, struct owner_row *out_row)
 {
@@ -53,7 +61,7 @@ static void count_users(struct apply *a, const struct home *h, bool in)
 {
     struct store_row *home = h->store == 0 ? NULL : rows_store_state(a->rows, h->store, true);
     struct store_row *next = h->next == 0 ? NULL : rows_store_state(a->rows, h->next, true);
-    if (home != NULL) {
+    if (home != NULL && h->account == ACCOUNT_OPEN) {
         home->homes = in ? home->homes + 1 : home->homes - 1;
         rows_store_touch(a->rows, home);
     }
@@ -97,6 +105,9 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64
                          .generation = above + 1,
                          .arrived = owner.home.arrived && owner.home.store == 0,
                          .displaced = owner.home.displaced && owner.home.next == store,
+                         .account = owner.home.account,
+                         .ended_ms = owner.home.ended_ms,
+                         .absences = owner.home.absences,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
     }
@@ -338,11 +349,118 @@ enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
     return a->rows->failed;
 }
 
+/* A command drops only so many mailboxes. So the feed repeats it until the state has changed. */
+static void tell_account(struct apply *a, const char *user, const Mq__Account *c)
+{
+    struct owner_row owner;
+    uint64_t now_ms = a->rows->system.time_ms;
+    (void)apply_owner_get(a, apply_text(user), &owner);
+    bool leaves = owner.home.account == ACCOUNT_OPEN && c->state != ACCOUNT_OPEN;
+    if (leaves) {
+        (void)apply_user_drop_mailboxes(a, owner.number, user);
+    }
+    if (!apply_owner_get(a, apply_text(user), &owner) || (leaves && owner.mailboxes > 0)) {
+        return;
+    }
+    struct home h = owner.home;
+    uint64_t ended_ms = c->ended_ms < now_ms ? c->ended_ms : now_ms;
+    h.account = (uint8_t)c->state;
+    h.absences += leaves && h.absences < UINT32_MAX;
+    h.ended_ms = c->state == ACCOUNT_ENDED && ended_ms > h.ended_ms ? ended_ms : h.ended_ms;
+    h.repair = c->state == ACCOUNT_OPEN ? h.repair : REPAIR_NONE;
+    if (c->state == ACCOUNT_OPEN && h.unraised && h.next == 0) {
+        h.next = h.store;
+        h.stage = MOVE_RELEASED;
+    }
+    owner.left_ms = c->state == ACCOUNT_ENDED && owner.mailboxes == 0 ? now_ms : 0;
+    change_home(a, apply_text(user), &owner, &h);
+}
+
+/* The user may have been renamed, and then has old UIDs. So the store raises them first. */
+static void begin_elsewhere(struct apply *a, struct bytes user, struct owner_row *owner,
+                            uint32_t store)
+{
+    struct home h = owner->home;
+    h.store = h.next = store;
+    h.generation++;
+    h.since_ms = a->rows->system.time_ms;
+    h.stage = MOVE_RELEASED;
+    h.unraised = h.displaced = true;
+    change_home(a, user, owner, &h);
+}
+
+/* Has this store taken, or is it taking, all users from the store at the user's site? */
+static bool stands_in(struct apply *a, const struct owner_row *owner, uint32_t store,
+                      const char *name)
+{
+    struct key k = key_text('s', owner->site);
+    struct bytes value;
+    if (!rows_get(a->rows, TABLE_STORE, &k, &value) || value.size != 4) {
+        return false;
+    }
+    const struct store_row *lost = rows_store_state(a->rows, get_le32(value.data), false);
+    const struct store_row *here = rows_store_state(a->rows, store, false);
+    k = key_store_copy(get_le32(value.data));
+    return lost != NULL && here != NULL && lost->homes <= here->moves &&
+           rows_get(a->rows, TABLE_STORE, &k, &value) && store_copies_have(value, apply_text(name));
+}
+
+/* The partner has users of this shard, or has had one a moment ago. Its next sweep may then find
+ * mail under the new name. */
+static bool waits_for_partner(struct apply *a, uint32_t store, uint64_t named_ms)
+{
+    struct key k = key_store_copy(store);
+    struct bytes name;
+    if (!rows_get(a->rows, TABLE_STORE, &k, &name)) {
+        return false;
+    }
+    name.size = strnlen((const char *)name.data, name.size);
+    uint32_t number = rows_store_find(a->rows, name);
+    const struct store_row *partner = number == 0 ? NULL : rows_store_state(a->rows, number, false);
+    const struct store_row *shard = rows_store_state(a->rows, 0, false);
+    return partner != NULL && shard != NULL && partner->complete_ms < named_ms &&
+           (partner->homes > 0 || shard->homes_ms + CLAIM_CHANGE_MS > named_ms);
+}
+
+/* 0: no store leads the user's first mailbox. */
+static uint32_t store_with_mail(struct apply *a, const struct owner_row *owner)
+{
+    struct key from = key_u32(owner->number);
+    struct bytes key, value;
+    struct mailbox_row m;
+    rows_flush(a->rows);
+    bool found = rows_seek(a->rows, TABLE_MAILBOX, key_bytes(&from), &key, &value) &&
+                 key.size > 4 && get_be32(key.data) == owner->number &&
+                 mailbox_row_decode(key, value, &m) == OK && mailbox_lead(&m) != NULL;
+    return found ? mailbox_lead(&m)->store : 0;
+}
+
+static void claim(struct apply *a, struct bytes user, struct owner_row *owner, uint32_t store,
+                  const Mq__HomeConfirm *c)
+{
+    static const Mq__Claim plain = MQ__CLAIM__INIT;
+    const Mq__Claim *x = c->claim != NULL ? c->claim : &plain;
+    bool is_due = apply_home_due(a, store, owner);
+    uint32_t other = is_due && x->has_no_mail ? store_with_mail(a, owner) : 0;
+    if (is_due && owner->mailboxes == 0 && !waits_for_partner(a, store, x->named_ms)) {
+        apply_home_begin(a, user, store, 0);
+    } else if (other != 0 && other != store) {
+        begin_elsewhere(a, user, owner, other);
+    } else if (!is_due && x->is_alone && owner->home.store == 0 && owner->home.next == 0 &&
+               stands_in(a, owner, store, c->store)) {
+        begin_elsewhere(a, user, owner, store);
+    }
+}
+
 /* Applies a HomeConfirm of the present home. Each one may arrive twice. */
 static enum status follow_home(struct apply *a, struct bytes user, struct owner_row *owner,
                                const Mq__HomeConfirm *c)
 {
     struct home h = owner->home;
+    if (c->word == HOME_TELLS && c->account != NULL && c->account->state < ACCOUNTS) {
+        tell_account(a, c->user, c->account);
+        return OK;
+    }
     if (c->word == HOME_REPAIRS) {
         Mq__HomeSet repair = MQ__HOME_SET__INIT;
         repair.repair = REPAIR_RESTORE;
@@ -377,8 +495,8 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
         return a->rows->failed;
     }
     if (c->word == HOME_BEGINS) {
-        if (store != 0 && owner.mailboxes == 0 && apply_home_due(a, store, &owner)) {
-            apply_home_begin(a, user, store, 0);
+        if (store != 0) {
+            claim(a, user, &owner, store, c);
         }
         return OK;
     }
@@ -398,5 +516,9 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
         return apply_refuse(a, REFUSAL_HOME_NOT_NEXT);
     }
     apply_home_begin(a, user, store, c->known_generation);
+    if (c->account != NULL && apply_owner_get(a, user, &owner)) {
+        owner.home.unraised = true;
+        apply_owner_put(a, user, &owner);
+    }
     return OK;
 }

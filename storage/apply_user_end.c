@@ -12,13 +12,14 @@
  *            -> in the directory, `last`: the old name goes
  *
  * After a crash a query finds all who are GOING or EMPTY (user_should_end), and the steps begin
- * again. It also finds users who left: their mail was deleted everywhere USER_LEFT_MS ago. A user
- * database that does not answer deletes nothing, and the deletions of a user whom it does not know
- * are held. So a held mailbox counts as deleted only while the feed that lost it still reports. */
+ * again. It also finds users who left: their mail was deleted everywhere USER_LEFT_MS ago. An
+ * absent user has not left. If a user database lists nobody, the deletions are held. So a held
+ * mailbox counts as deleted only while the feed that lost it still reports. */
 #include "storage/apply_allowance.h"
 
 #include <string.h>
 
+#include "proto/states.h"
 #include "storage/record_queue.h"
 
 #define STEP_MAILBOXES_MAX 64u
@@ -47,7 +48,8 @@ enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, 
     struct mailbox_row m;
     struct key from = key_u32(owner->number);
     *out_end = owner->stage != OWNER_LIVES ||
-               (owner->left_ms != 0 && owner->left_ms + USER_LEFT_MS <= now_ms);
+               (owner->home.account != ACCOUNT_ABSENT && owner->left_ms != 0 &&
+                owner->left_ms + USER_LEFT_MS <= now_ms);
     if (*out_end || owner->mailboxes == 0) {
         return OK;
     }
@@ -402,19 +404,25 @@ static bool drop_entries(struct apply *a, uint32_t owner, uint32_t *left)
     return *left > DROP_ROWS;
 }
 
-enum progress apply_user_remove_step(struct apply *a, struct job_row *j, uint32_t *left)
+uint32_t apply_user_drop_mailboxes(struct apply *a, uint32_t owner, const char *user)
 {
     uint8_t guids[STEP_MAILBOXES_MAX][MAILBOX_GUID_BYTES];
-    struct owner_row row;
     struct store_sums before;
     rows_flush(a->rows);
-    uint32_t n = find_mailboxes(a, j->owner, guids);
+    uint32_t n = find_mailboxes(a, owner, guids);
     for (uint32_t i = 0; i < n && a->rows->failed == OK; i++) {
-        struct mailbox_row *m = rows_mailbox_find(a->rows, j->owner, guids[i]);
+        struct mailbox_row *m = rows_mailbox_find(a->rows, owner, guids[i]);
         apply_sums_take(m, &before);
-        apply_mailbox_drop(a, m, j->user);
+        apply_mailbox_drop(a, m, user);
         apply_sums_settle(a, &before, NULL);
     }
+    return n;
+}
+
+enum progress apply_user_remove_step(struct apply *a, struct job_row *j, uint32_t *left)
+{
+    struct owner_row row;
+    uint32_t n = apply_user_drop_mailboxes(a, j->owner, j->user);
     *left = *left > n * DROP_ROWS ? *left - n * DROP_ROWS : 0;
     if (n > 0 || !drop_entries(a, j->owner, left)) {
         return JOB_GOES_ON;

@@ -1,6 +1,7 @@
 /* One case for each command, by the limits that its handler keeps (storage/apply_*.c). */
 #include "storage/cost.h"
 
+#include "proto/states.h"
 #include "storage/apply.h"
 
 #define BASE_ROWS   16u /* owner, lease, session, answer */
@@ -55,6 +56,9 @@ uint32_t command_cost(const Mq__Command *c, size_t size)
             break;
         case MQ__COMMAND__BODY_HOME_MOVE:
             rows += REPORT_SCAN_MAX; /* the sender does not say how many users the shard has */
+            break;
+        case MQ__COMMAND__BODY_HOME_CONFIRM: /* HOME_TELLS may drop mailboxes */
+            rows += c->home_confirm->word == HOME_TELLS ? REPORT_SCAN_MAX : 2 * CHANGE_ROWS;
             break;
         case MQ__COMMAND__BODY_SESSION_CLOSE:
             rows += SESSION_WINDOW * CHANGE_ROWS; /* its answers */

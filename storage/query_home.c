@@ -30,6 +30,10 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->stage = row->stage;
         h->vouched = row->vouched;
         h->changed_ms = row->changed_ms;
+        h->account = row->account;
+        h->ended_ms = row->ended_ms;
+        h->absences = row->absences;
+        h->unraised = row->unraised;
         h->undelete = row->undelete.since_ms != 0 ? query_alloc(q, sizeof(*h->undelete)) : NULL;
     }
     if (h != NULL && h->undelete != NULL) {
@@ -38,17 +42,15 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
     return h;
 }
 
-/* 0: the store has no such users. */
-static uint32_t find_store(struct query *q, const char *text, bool copies)
+/* 0: there is no such store. */
+static uint32_t find_store(struct query *q, const char *text)
 {
     struct store_row store;
     struct bytes value;
     struct key name = key_text('n', apply_text(text));
     uint32_t number =
         query_get(q, TABLE_STORE, &name, &value) && value.size == 4 ? get_le32(value.data) : 0;
-    bool some = number != 0 && query_store_state(q, number, &store) &&
-                (store.moves > 0 || store.homes > 0 || copies);
-    return some ? number : 0;
+    return number != 0 && query_store_state(q, number, &store) ? number : 0;
 }
 
 /* A former home must learn of the move, also if the new home does not copy to it. The row does not
@@ -76,7 +78,7 @@ static bool add_home(struct query *q, struct bytes user, const struct owner_row 
 static void add_sums_of_pair(struct query *q, uint32_t own, const Mq__QueryHomes *c)
 {
     struct store_row row;
-    uint32_t partner = find_store(q, c->partner, true);
+    uint32_t partner = find_store(q, c->partner);
     uint32_t pair[] = {own, partner != 0 && query_copies_to(q, partner, c->store) ? partner : 0};
     q->result.stores = query_alloc(q, 2 * sizeof(*q->result.stores));
     for (unsigned i = 0; i < 2 && q->failed == OK; i++) {
@@ -96,7 +98,7 @@ enum status query_homes(struct query *q, const Mq__QueryHomes *c)
         c->after.len > USER_BYTES_MAX) {
         return STATUS_INVALID;
     }
-    l.store = c->store[0] != '\0' ? find_store(q, c->store, c->copies) : 0;
+    l.store = c->store[0] != '\0' ? find_store(q, c->store) : 0;
     if (c->partner[0] != '\0') {
         add_sums_of_pair(q, l.store, c);
     }
@@ -207,7 +209,7 @@ enum status query_holdings(struct query *q, const Mq__QueryHoldings *c)
         }
         return s;
     }
-    struct choice choice = {c->store[0] != '\0' ? find_store(q, c->store, false) : 0, c->repairs};
+    struct choice choice = {c->store[0] != '\0' ? find_store(q, c->store) : 0, c->repairs};
     if (choice.store != 0 || c->store[0] == '\0') {
         query_each_owner(q, apply_data(c->after), add_chosen, &choice);
     }

@@ -294,7 +294,11 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     w64(&p, r->day.counted);
     w8(&p, (uint8_t)r->site.size);
     wbytes(&p, r->site.data, r->site.size);
-    if (r->home.repair != 0 || r->moves_to != 0 || r->home.arrived || r->home.stage != 0 ||
+    /* Each optional part needs all those before it. */
+    bool repairs = r->home.repair != 0;
+    bool tells = r->home.absences != 0 || r->home.unraised;
+    bool names_copy = tells || (repairs && r->home.repair_store != 0);
+    if (tells || repairs || r->moves_to != 0 || r->home.arrived || r->home.stage != 0 ||
         r->home.displaced) {
         w64(&p, r->home.repair_ms);
         w8(&p, r->home.repair);
@@ -302,14 +306,20 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
         w8(&p, (uint8_t)(r->home.arrived | r->home.vouched << 1 | r->home.stage << 2 |
                          r->home.displaced << 7));
     }
-    bool names_copy = r->home.repair != 0 && r->home.repair_store != 0;
-    if (names_copy || (r->home.repair != 0 && r->home.undelete.since_ms != 0)) {
-        w64(&p, r->home.undelete.since_ms);
-        w64(&p, r->home.undelete.folder);
-        w8(&p, r->home.undelete.moved);
+    if (names_copy || (repairs && r->home.undelete.since_ms != 0)) {
+        struct undelete undelete = repairs ? r->home.undelete : (struct undelete){0};
+        w64(&p, undelete.since_ms);
+        w64(&p, undelete.folder);
+        w8(&p, undelete.moved);
     }
     if (names_copy) {
-        w32(&p, r->home.repair_store);
+        w32(&p, repairs ? r->home.repair_store : 0);
+    }
+    if (tells) {
+        w8(&p, r->home.account);
+        w8(&p, r->home.unraised);
+        w64(&p, r->home.ended_ms);
+        w32(&p, r->home.absences);
     }
     return (size_t)(p.at - out);
 }
@@ -349,6 +359,11 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.undelete.folder = more ? r64(&e) : 0;
     out_r->home.undelete.moved = more && r8(&e) != 0;
     out_r->home.repair_store = e.left > 0 ? r32(&e) : 0;
+    more = e.left > 0;
+    out_r->home.account = more ? r8(&e) : 0;
+    out_r->home.unraised = more && r8(&e) != 0;
+    out_r->home.ended_ms = more ? r64(&e) : 0;
+    out_r->home.absences = more ? r32(&e) : 0;
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
 }
 

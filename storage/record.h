@@ -186,6 +186,10 @@ struct home {
     struct undelete undelete; /* belongs to the repair */
     bool arrived;             /* it was the home in the shard that the user had before */
     bool displaced;           /* a takeover has moved the user, and no switchover has since */
+    uint8_t account;          /* enum account_state of proto/states.h */
+    uint64_t ended_ms;        /* mail of the name from before this time is another person's */
+    uint32_t absences;        /* how often the record has forgotten the mailboxes for that */
+    bool unraised;            /* the user was absent when the store became the home */
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -221,7 +225,7 @@ struct owner_row {
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (159u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (173u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */

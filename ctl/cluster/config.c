@@ -20,15 +20,28 @@ static const struct column get_columns[] = {{"KEY", "key", AS_IS},
                                             {"WHY OR WHAT", "help", AS_IS},
                                             {0}};
 
-static void get_row(const struct cluster_setting *row, const Mq__Settings *all, struct screen *s)
+/* The one setting that rises is the feature level. A cluster begins with that of its release. */
+static const char *default_of(struct ctl *c, const struct cluster_setting *row, char *out,
+                              size_t size)
 {
-    char key[CLUSTER_SETTING_KEY_MAX], moment[MOMENT_TEXT_SIZE];
+    const Mq__Layout *f;
+    snprintf(out, size, "%s", row->row.fallback);
+    if (row->rises && ctl_layout(c, &f) == OK && f->first_level != 0) {
+        snprintf(out, size, "%u", f->first_level);
+    }
+    return out;
+}
+
+static void get_row(struct ctl *c, const struct cluster_setting *row, const Mq__Settings *all,
+                    struct screen *s)
+{
+    char key[CLUSTER_SETTING_KEY_MAX], moment[MOMENT_TEXT_SIZE], text[SETTING_TEXT_MAX];
     const Mq__Setting *set = config_find(all, cluster_setting_key(row, key));
     screen_row(s, json_pack("{s:o, s:o, s:s, s:s, s:o, s:o, s:o, s:o}", "key", json_text(key),
                             "value", set != NULL ? json_text(set->value) : json_null(), "default",
-                            row->row.fallback, "help", row->row.help, "changed",
-                            set != NULL ? json_time(set->changed_ms) : json_null(), "author",
-                            set != NULL ? json_text(set->author) : json_null(), "serial",
+                            default_of(c, row, text, sizeof(text)), "help", row->row.help,
+                            "changed", set != NULL ? json_time(set->changed_ms) : json_null(),
+                            "author", set != NULL ? json_text(set->author) : json_null(), "serial",
                             set != NULL ? json_text(set->serial) : json_null(), "reason",
                             set != NULL ? json_text(set->reason) : json_null()));
     if (set != NULL) {
@@ -54,7 +67,7 @@ enum status run_config_get(struct ctl *c)
     screen_table(s, "settings", get_columns);
     for (size_t i = 0; i < cluster_setting_rows_n; i++) {
         if (only == NULL || only == &cluster_setting_rows[i]) {
-            get_row(&cluster_setting_rows[i], result->settings, s);
+            get_row(c, &cluster_setting_rows[i], result->settings, s);
         }
     }
     if (only == NULL) {
@@ -93,7 +106,7 @@ static enum status set_make(struct plan *p, void *arg)
         return OK; /* plan_run refuses it, and that says more than the checks below */
     }
     if (row->rises && w->before[0] == '\0') { /* it is in no node's file */
-        snprintf(w->before, sizeof(w->before), "%s", row->row.fallback);
+        default_of(p->c, row, w->before, sizeof(w->before));
     }
     if (strcmp(w->before, w->value) == 0) {
         return ctl_refuse(p->c, STATUS_EXISTS, "%s is %s already", w->key,

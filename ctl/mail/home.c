@@ -44,6 +44,7 @@ static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
     u->generation = h->generation;
     u->since_ms = h->since_ms;
     u->repair = h->repair;
+    u->account = h->account;
     u->repair_ms = h->repair_ms;
     u->undeletes = h->repair != REPAIR_NONE && undelete_decode(h->undelete).since_ms != 0;
     u->mailboxes = from->mailboxes;
@@ -170,6 +171,7 @@ static void fill(struct screen *s, const struct subject *u)
     screen_set(s, "next", json_text_or_null(u->next));
     screen_set(s, "generation", json_count(u->generation));
     screen_set(s, "repair", u->repair != 0 ? json_text(words_repair(u->repair)) : json_null());
+    screen_set(s, "account", json_text(words_account(u->account)));
     screen_set(s, "since", json_time(u->since_ms));
     screen_set(s, "messages", json_count(u->messages));
     screen_set(s, "messages_held", json_count(u->held));
@@ -196,6 +198,12 @@ enum status run_home_show(struct ctl *c)
                        : "%.200s has no home yet: no store at the user's site has reported "
                          "any mail",
                    u.user, u.home);
+    if (u.account != ACCOUNT_OPEN) {
+        screen_line(s, "Dovecot does not know this user. %s",
+                    u.account == ACCOUNT_ABSENT
+                        ? "The mail and its copy stay, and the user may return"
+                        : "The mail has gone at the home, so the copy goes to the kept mail");
+    }
     if (u.repair != 0) {
         screen_line(s, "%s %s is under way for this user%s%s", u.undeletes ? "an" : "a",
                     u.undeletes ? "undelete" : words_repair(u.repair),

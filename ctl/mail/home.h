@@ -26,6 +26,7 @@ struct subject {
     char site[NAME_SIZE]; /* where the user belongs */
     uint32_t stage;       /* enum move_stage */
     uint32_t repair;      /* enum repair */
+    uint32_t account;     /* enum account_state */
     bool undeletes;       /* that is what the repair is for */
     uint64_t mailboxes, messages, held, damaged;
     struct holding of[STORES_SHOWN];

@@ -34,6 +34,7 @@ static enum status plan_head(void *arg, const Mq__SnapshotFileHead *m)
     struct planning *p = arg;
     memcpy(&p->cluster, m->cluster_id.data, sizeof(p->cluster));
     p->layout->restored_from = (ProtobufCBinaryData){sizeof(p->cluster), p->cluster.bytes};
+    p->layout->first_level = 0; /* the shards of the backup have their own */
     p->shared = m->shared_dict;
     for (size_t i = 0; i < m->n_revoked; i++) {
         if (revoked_add(p->revoked, m->revoked[i]) == STATUS_FULL) {
@@ -83,6 +84,9 @@ static enum status plan_shard(void *arg, const Mq__SnapshotFileShard *m)
             s->seed->term = m->term;
             s->seed->size = m->size;
             s->seed->level = m->level;
+            if (m->level > 1 && m->level > p->layout->first_level) {
+                p->layout->first_level = m->level;
+            }
             s->seed->digest = (ProtobufCBinaryData){16, memcpy(p->digests[i], m->digest.data, 16)};
         }
     }

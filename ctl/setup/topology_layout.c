@@ -4,6 +4,7 @@
 
 #include "base/must.h"
 #include "proto/layout_draft.h"
+#include "proto/level.h"
 #include "proto/unpack.h"
 
 static void add_shard(struct layout_draft *d, const struct topology *t,
@@ -37,6 +38,7 @@ enum status topology_layout(const struct topology *t, struct random *random, uin
     d->message.bootstrap_id = (ProtobufCBinaryData){sizeof(id.bytes), id.bytes};
     d->message.cluster_name = (char *)t->cluster_name;
     d->message.created_ms = now_ms;
+    d->message.first_level = release_level;
     d->message.log_key = log_key;
     for (unsigned i = 0; i < t->nodes_n; i++) {
         Mq__LayoutNode *n = layout_draft_add_node(d);

@@ -7,6 +7,7 @@
 #include "base/log_line.h"
 #include "base/sentence.h"
 #include "base/text.h"
+#include "node/data/layout.h"
 #include "node/data/shards.h"
 #include "node/events.h"
 #include "proto/net/loop.h"
@@ -15,6 +16,12 @@
 
 #define LOOK_MS 250u /* a busy directory applies all the time: one look in so long is enough */
 
+static uint32_t first_level(const struct self *self)
+{
+    uint32_t level = self->layout->message->first_level;
+    return level != 0 ? level : 1;
+}
+
 void cluster_config_init(struct cluster_config *c, struct self *self, const struct shards *shards)
 {
     memset(c, 0, sizeof(*c));
@@ -22,7 +29,7 @@ void cluster_config_init(struct cluster_config *c, struct self *self, const stru
     c->shards = shards;
     c->file = *self->config;
     c->dirty = true;
-    c->level = 1;
+    c->level = first_level(self);
     struct cluster_settings s;
     cluster_config_defaults(c, &s);
     c->user_shards = s.user_shards;
@@ -66,7 +73,7 @@ void cluster_config_defaults(const struct cluster_config *own, struct cluster_se
                                      .client_requests_max = c->client_requests_max,
                                      .node_bytes_max = c->node_bytes_max,
                                      .node_requests_max = c->node_requests_max,
-                                     .feature_level = 1,
+                                     .feature_level = first_level(own->self),
                                      .delay_max_ms = COPY_DELAY_MAX_MS,
                                      .lag_max_ms = FAILOVER_LAG_MAX_MS,
                                      .interval_min_ms = FAILOVER_INTERVAL_MIN_MS,

@@ -97,6 +97,7 @@ static void answer(struct request *r, const char *store)
     m.settings_version = c->settings != NULL ? c->settings->version : 0;
     m.copy_to = (char *)(uintptr_t)cluster_setting_item(&c->copy_to, store);
     m.mode = c->mode;
+    m.level = c->level;
     m.takeovers = takeovers;
     m.n_takeovers = cluster_config_items(&c->takeovers, takeovers);
     m.alone = (char *)(uintptr_t)cluster_setting_item(&c->alone, store);

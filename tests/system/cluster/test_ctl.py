@@ -304,7 +304,7 @@ def settings_and_operations_report_what_each_node_does(cluster, nodes):
     wait_until_all_follow(cluster)
     eventually(lambda: [row["running"] for row in running(limit, "--node sz1")].count("9999") == 1)
     same = cluster.ctl("config set cluster.feature_level 1 --plan", code=EXIT_REFUSED)
-    assert "is 1 already" in same.stderr
+    assert "is 2 already" in same.stderr
     cluster.ctl("config set raft.preference default --confirm raft.preference --reason CHG-92")
 
     eventually(compares_at_one_index)

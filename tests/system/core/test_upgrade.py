@@ -46,7 +46,7 @@ def test_a_cluster_is_upgraded_node_by_node(members, cluster, lab, seed, draw):
     for release in (NEXT, OLD, NEXT) if leader_first else (NEXT,):
         change(first, release)
         change(second, release)
-    level_stays(cluster, f"{last.name} understands feature levels up to 1")
+    level_stays(cluster, f"{last.name} understands feature levels up to 2")
     change(last, NEXT)
     first.stop()
     level_stays(cluster, f"{first.name} is not heard")

@@ -61,6 +61,7 @@ static void a_command_of_a_later_level_waits_until_the_level_is_known(void)
 {
     struct session *peer = stand_session_open(0, SESSION_PEER, STAND_N2);
     struct session *client = stand_session_open(1, SESSION_CLIENT, STAND_HOST);
+    stand.node.cluster_config.level = 1;
     send_later_command(peer);
     CHECK_EQ(answer_of(peer), STATUS_BUSY);
     send_later_command(client);

@@ -3,6 +3,7 @@
 #include "base/sentence.h"
 #include "proto/home_move.h"
 #include "proto/states.h"
+#include "proto/words.h"
 #include "tests/unit/storage/stores_rig.h"
 
 /* The stores of this test: "home" in Beijing, where ada belongs, and "copy" in Shanghai. */
@@ -750,6 +751,134 @@ static void name_copy(struct rig *r, const char *copy)
     CHECK_OK(rig_run(r, &c));
 }
 
+/* ---- accounts ---- */
+
+static enum status tell(struct rig *r, const char *store, enum home_word word,
+                        enum account_state state, uint64_t generation_or_ms)
+{
+    Mq__Account account = MQ__ACCOUNT__INIT;
+    RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
+    account.state = state;
+    account.ended_ms = c_home_confirm.generation = generation_or_ms;
+    c_home_confirm.user = (char *)(uintptr_t) "ada";
+    c_home_confirm.store = (char *)(uintptr_t)store;
+    c_home_confirm.word = word;
+    c_home_confirm.account = &account;
+    return rig_run(r, &c);
+}
+
+/* "absent unraised, 0 users": the account, and how many users all stores count. */
+static const char *account(struct rig *r)
+{
+    static char text[100];
+    enum status s;
+    uint64_t users = 0;
+    RIG_QUERY(q, STORES, stores, Mq__QueryStores, MQ__QUERY_STORES__INIT);
+    Mq__QueryResult *stores = rig_query(r, &q, &s), *user = mailboxes(r);
+    for (size_t i = 0; i < stores->n_stores; i++) {
+        users += stores->stores[i]->homes;
+    }
+    snprintf(text, sizeof(text), "%s%s, %u users", words_account(user->home->account),
+             user->home->unraised ? " unraised" : "", (unsigned)users);
+    mq__query_result__free_unpacked(stores, NULL);
+    mq__query_result__free_unpacked(user, NULL);
+    rig_check_digest(r);
+    return text;
+}
+
+static void an_absent_user_is_not_counted_and_is_raised_when_it_returns(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_EQ(tell(&r, "copy", HOME_TELLS, ACCOUNT_ABSENT, 0), STATUS_PLAN_STALE);
+    CHECK_OK(tell(&r, "home", HOME_TELLS, ACCOUNT_ABSENT, 0));
+    CHECK_STR_EQ(account(&r), "absent, 0 users");
+    CHECK_STR_EQ(record(&r), "none");
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_OK(tell(&r, "copy", HOME_CONFIRMS, ACCOUNT_OPEN, 2));
+    CHECK_STR_EQ(home(&r), "copy 2");
+    CHECK_STR_EQ(account(&r), "absent unraised, 0 users");
+    CHECK_OK(tell(&r, "copy", HOME_TELLS, ACCOUNT_OPEN, 0));
+    CHECK_STR_EQ(home(&r), "copy 2 > copy");
+    CHECK_OK(confirm(&r, "copy", 3));
+    CHECK_STR_EQ(home(&r), "copy 3");
+    CHECK_STR_EQ(account(&r), "open, 1 users");
+    rig_close(&r);
+}
+
+static uint64_t ended_ms(struct rig *r)
+{
+    Mq__QueryResult *result = mailboxes(r);
+    uint64_t ms = result->home->ended_ms;
+    mq__query_result__free_unpacked(result, NULL);
+    return ms;
+}
+
+static void the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_OK(tell(&r, "home", HOME_TELLS, ACCOUNT_ENDED, UINT64_MAX));
+    CHECK_STR_EQ(account(&r), "ended, 0 users");
+    uint64_t first_ms = ended_ms(&r);
+    CHECK(first_ms > 0 && first_ms <= r.time_ms);
+    CHECK_OK(tell(&r, "home", HOME_TELLS, ACCOUNT_ENDED, 1));
+    CHECK_OK(tell(&r, "home", HOME_TELLS, ACCOUNT_OPEN, 0));
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_EQ(ended_ms(&r), first_ms);
+    rig_close(&r);
+}
+
+static enum status claim(struct rig *r, const char *store, Mq__Claim facts)
+{
+    RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
+    facts.base = ((Mq__Claim)MQ__CLAIM__INIT).base;
+    c_home_confirm.user = (char *)(uintptr_t) "ada";
+    c_home_confirm.store = (char *)(uintptr_t)store;
+    c_home_confirm.word = HOME_BEGINS;
+    c_home_confirm.claim = &facts;
+    return rig_run(r, &c);
+}
+
+static void a_new_name_begins_where_its_mail_is(void)
+{
+    struct rig r;
+    open_home(&r);
+    speak(&r, "copy");
+    name_copy(&r, "copy");
+    owner_at(&r, "bo", "shanghai");
+    CHECK_OK(lease_at(&r, "bo", "copy", "shanghai"));
+    CHECK_OK(report_run(&r, report_new(&r, "bo", "copy", 1, 0, 5)));
+    CHECK_OK(claim(&r, "home", (Mq__Claim){.has_no_mail = true, .named_ms = r.time_ms}));
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    CHECK_OK(claim(&r, "home", (Mq__Claim){.named_ms = 0})); /* no visit has looked yet */
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(claim(&r, "home", (Mq__Claim){.has_no_mail = true}));
+    CHECK_STR_EQ(home(&r), "copy 1 > copy");
+    rig_close(&r);
+}
+
+static void a_new_name_follows_the_users_of_a_lost_store(void)
+{
+    struct rig r;
+    open_home(&r);
+    speak(&r, "copy");
+    name_copy(&r, "copy");
+    owner_at(&r, "bo", "beijing");
+    CHECK_OK(lease_at(&r, "bo", "home", "beijing"));
+    CHECK_OK(report_run(&r, report_new(&r, "bo", "home", 1, 0, 5)));
+    CHECK_OK(claim(&r, "copy", (Mq__Claim){.is_alone = true})); /* only the link is cut */
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(take_over(&r, 1, 1));
+    CHECK_OK(claim(&r, "copy", (Mq__Claim){.is_alone = false}));
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(claim(&r, "copy", (Mq__Claim){.is_alone = true}));
+    CHECK_STR_EQ(home(&r), "copy 1 > copy");
+    rig_close(&r);
+}
+
 static size_t seen_by(struct rig *r, const char *reader)
 {
     r->reader = reader;
@@ -1135,6 +1264,10 @@ CHECK_MAIN
     RUN(a_release_that_is_taken_back_lets_no_late_confirmation_in);
     RUN(a_switchover_waits_for_a_repair_and_a_failover_for_nothing);
     RUN(a_user_without_mail_gets_a_home_at_the_own_site_only);
+    RUN(an_absent_user_is_not_counted_and_is_raised_when_it_returns);
+    RUN(the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person);
+    RUN(a_new_name_begins_where_its_mail_is);
+    RUN(a_new_name_follows_the_users_of_a_lost_store);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
     RUN(a_store_that_is_forgotten_is_no_next_home);
     RUN(a_repair_lasts_until_its_home_confirms_it_or_another_order_comes);

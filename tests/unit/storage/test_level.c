@@ -45,7 +45,7 @@ static void a_db_of_a_later_level_is_neither_opened_nor_called_damaged(void)
     rig_checkpoint(&r);
     db_close(r.db);
     CHECK_OK(checkpoint_read(&disk_posix, r.directory, &d, &e));
-    CHECK_EQ(d.level, 1);
+    CHECK_EQ(d.level, release_level);
     d.level = release_level + 1;
     CHECK_OK(checkpoint_write(&disk_posix, r.directory, &d));
     CHECK_EQ(db_open(&r.options, &r.environment, &s, &d, &e), STATUS_VERSION);
