@@ -380,6 +380,11 @@ static void run_visit(struct feed *f, enum turn_lane lane)
     struct feed_user *u = container_of(first, struct feed_user, queue);
     f->waiting_n--;
     u->in_backlog = false;
+    if (!feed_copy_may_visit(f, u)) {
+        u->state = USER_IDLE;
+        enqueue(f, u, FEED_AGAIN_MS);
+        return;
+    }
     u->state = USER_RUNNING;
     u->again = false;
     memset(&slot->visit, 0, sizeof(slot->visit));

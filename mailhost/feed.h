@@ -92,6 +92,8 @@ struct feed {
     struct queue_set queues;
     struct copy_target dialled[COPIES]; /* config.copies, as the copiers know them */
     struct homes homes;
+    struct accounts accounts;
+    uint32_t level;           /* the feature level of the cluster; 0: not known yet */
     uint64_t listen_again_ms; /* the gate does not listen yet */
     /* The last sweep that began early, because the partner named a user whom we do not know. */
     uint64_t early_sweep_ms;
@@ -155,6 +157,7 @@ bool feed_copy_alone(const struct feed *f);
 /* No visit and no run begins before the users have got their part of resume.h. */
 bool feed_copy_resumed(struct feed *f);
 void feed_copy_swept(struct feed *f);
+bool feed_copy_may_visit(const struct feed *f, const struct feed_user *u);
 void feed_copy_visits(struct feed *f, struct feed_user *u);
 void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *v);
 /* Returns true if the hint needs no further work. */

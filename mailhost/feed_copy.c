@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/cluster_settings.h"
 #include "base/log_line.h"
+#include "proto/level.h"
 
 static bool copies_to(const struct feed *f, unsigned to)
 {
@@ -62,9 +63,37 @@ static void forget(struct feed *f, struct feed_user *u)
 
 /* ---- visits, hints and sweeps ---- */
 
+/* This store may still have the copy of an ended account under this name. */
+static bool has_ended_copy(const struct feed *f, const char *user)
+{
+    const struct home_user *u = homes_find(&f->homes, user);
+    return u != NULL && !homes_settled(u, u->account.ended_ms) &&
+           strcmp(u->home.store, f->config.store) != 0;
+}
+
+/* Without its cursors nothing reads the user's mail back. */
+static bool is_clear(struct accounts *a, const char *user)
+{
+    struct feed *f = container_of(a, struct feed, accounts);
+    struct feed_user *u = roster_find(&f->roster, user);
+    bool is_idle = u == NULL || (u->state != USER_RUNNING && !u->readback.busy);
+    if (u != NULL && is_idle) {
+        feed_user_unload(u);
+    }
+    return gate_clear(&f->gate, user) && is_idle;
+}
+
+bool feed_copy_may_visit(const struct feed *f, const struct feed_user *u)
+{
+    return !has_ended_copy(f, u->name);
+}
+
 void feed_copy_visits(struct feed *f, struct feed_user *u)
 {
     u->home_elsewhere = homes_find(&f->homes, u->name) != NULL && !is_at_home(f, u);
+    const struct home_user *known = homes_find(&f->homes, u->name);
+    u->has_account = copies(f) && (f->level == 0 || f->level >= FEATURE_LEVEL_ACCOUNTS) &&
+                     known != NULL && !known->homeless && !u->home_elsewhere;
 }
 
 /* resumed: this was the first visit of a user of resume.h. */
@@ -94,9 +123,14 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     for (struct copy_user *copy = u->copy; copy < u->copy + COPIES; copy++) {
         copy->important = feed_config_is_important(&f->config, u->name);
         copy->has_folders = has_folders;
+        copy->inbox = feed_user_inbox(u);
         if (!copies(f) && v->reported) { /* the feed stops, and resume.h must not count it */
             copy->copied_ms = 0;
         }
+    }
+    struct home_user *known = homes_find(&f->homes, u->name);
+    if (known != NULL && f->accounts.is_on) {
+        accounts_touch(&f->accounts, known);
     }
     handover_visited(&f->handover, u, v);
     takeover_visited(&f->takeover, u->name);
@@ -188,6 +222,9 @@ static void count_messages(void *arg, struct feed_user *u)
 
 void feed_copy_swept(struct feed *f)
 {
+    if (f->accounts.is_on) {
+        accounts_swept(&f->accounts);
+    }
     f->readback.messages = 0;
     roster_each(&f->roster, count_messages, &f->readback.messages);
     if (feed_copy_alone(f)) {
@@ -292,6 +329,12 @@ static bool is_reported(struct gate *g, const char *user)
     return f->swept && (u == NULL || u->clean_ms != 0 || u->pending_since_ms == 0);
 }
 
+static bool is_settled(struct gate *g, const char *user, uint64_t ended_ms)
+{
+    const struct home_user *u = homes_find(&((struct feed *)g->arg)->homes, user);
+    return ended_ms == 0 || (u != NULL && homes_settled(u, ended_ms));
+}
+
 /* The other site may see a new user some seconds before we do. So the next sweep begins early. A
  * partner that names strangers gets one such sweep in an interval. */
 static bool reads_users(struct feed *f)
@@ -341,6 +384,9 @@ static enum mail_end admit(struct gate *g, const char *from, const Mq__MailBegin
     if (u == NULL || u->seen == 0 || (int32_t)(u->seen - f->positions.sweep) < 0) {
         bool has_list = f->positions.sweep != 0;
         return reads_users(f) ? MAIL_END_AGAIN : has_list ? MAIL_END_NO_USER : MAIL_END_FAILED;
+    }
+    if (has_ended_copy(f, m->user)) {
+        return MAIL_END_AGAIN;
     }
     /* A repair may bring mail home. The gate asks the record whether one was ordered. */
     if (g->disk_full && repair_decode(m->repair).kind == REPAIR_NONE) {
@@ -410,7 +456,7 @@ static void on_home_changed(void *arg, struct home_user *home)
     if (u == NULL || !copies(f)) {
         return;
     }
-    if (!is_at_home(f, u)) {
+    if (!is_at_home(f, u) || home->home.unraised) {
         forget(f, u);
         return;
     }
@@ -418,6 +464,18 @@ static void on_home_changed(void *arg, struct home_user *home)
         if (u->copy[to].state == COPY_IDLE && u->copy[to].copied_ms == 0) {
             mark_for(f, to, u, COPY_UNKNOWN);
         }
+    }
+}
+
+static void on_told(void *arg, struct home_user *home, bool forgot)
+{
+    struct feed *f = arg;
+    struct feed_user *u = roster_find(&f->roster, home->name);
+    accounts_touch(&f->accounts, home);
+    if (forgot && u != NULL && (u->loaded || u->state == USER_RUNNING) && f->state == FEED_RUNS) {
+        u->forgotten = true;
+        u->patient_until_ms = 0;
+        feed_enqueue(f, u, 0);
     }
 }
 
@@ -451,10 +509,17 @@ static void start_moves(struct feed *f)
     f->routes.facts = &f->facts.known;
     f->routes.problems = &f->problems;
     routes_start(&f->routes);
+    f->accounts.homes = &f->homes;
+    f->accounts.roster = &f->roster;
+    f->accounts.world = &f->world;
+    f->accounts.sweep = &f->positions.sweep;
+    f->accounts.is_clear = is_clear;
+    accounts_start(&f->accounts);
     f->takeover = (struct takeover){.loop = f->loop,
                                     .config = &f->config,
                                     .uplink = &f->uplink,
                                     .gate = &f->gate,
+                                    .accounts = &f->accounts,
                                     .homes = &f->homes,
                                     .routes = &f->routes,
                                     .roster = &f->roster,
@@ -600,6 +665,7 @@ static void on_settings(void *arg, const Mq__FeedAnswer *a)
     struct feed *f = arg;
     homes_keep_partner(&f->homes, a->copy_to, f->status.settings_version);
     homes_keep_mode(&f->homes, a->mode);
+    f->level = a->level != 0 ? a->level : 1;
     follow_partner(f, a->copy_to);
     if (f->shadows != NULL) {
         shadows_settings(f->shadows, a, f->status.sent_ms);
@@ -634,6 +700,7 @@ enum status feed_copy_open(struct feed *f, struct error *e)
     f->homes.has_shard = has_shard;
     f->homes.has_user = has_user;
     f->homes.changed = on_home_changed;
+    f->homes.told = on_told;
     f->homes.arg = f;
     return homes_open(&f->homes, e);
 }
@@ -666,6 +733,7 @@ void feed_copy_start(struct feed *f)
     f->gate.copied = on_copied;
     f->gate.refilled = on_refilled;
     f->gate.reported = is_reported;
+    f->gate.settled = is_settled;
     f->gate.arg = f->readback.arg = f;
     f->gate.promises = promises;
     start_moves(f);
@@ -715,6 +783,11 @@ void feed_copy_tick(struct feed *f)
         resume_write(&f->resume, &f->config, &f->roster, false);
     }
     homes_tick(&f->homes);
+    f->accounts.is_on = f->routes.has_claims = f->state == FEED_RUNS &&
+                                               f->level >= FEATURE_LEVEL_ACCOUNTS &&
+                                               f->config.names.separator != '\0';
+    f->accounts.copies = copies(f);
+    accounts_tick(&f->accounts);
     takeover_tick(&f->takeover);
     if (f->state == FEED_RUNS) {
         handover_tick(&f->handover);
@@ -746,6 +819,7 @@ void feed_copy_stop(struct feed *f)
         resume_write(&f->resume, &f->config, &f->roster, true);
         dsync_close(&f->stamper, dsync_ignore);
     }
+    accounts_stop(&f->accounts);
     takeover_stop(&f->takeover);
     routes_stop(&f->routes);
     retry_stop(&f->retry);

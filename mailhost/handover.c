@@ -33,6 +33,11 @@ static bool can_keep_out(const struct handover *h, const struct home_user *home)
     return routes_can_deny(h->routes) || (h->homes->mode == MODE_OBSERVE && home->vouched);
 }
 
+static bool is_absent(const struct home_user *home)
+{
+    return home->account.recorded != ACCOUNT_OPEN || home->home.unraised;
+}
+
 static void name_user(struct handover *h, const struct home_user *home, enum problem_cause cause)
 {
     if (h->named == NULL || h->named == home) {
@@ -219,6 +224,7 @@ static void advance(struct handover_user *u)
         u->facts.done = u->facts.done && (may || u->facts.step >= HANDOVER_RELEASES);
         u->facts.changed |= u->home->route.sessions != u->sessions;
         u->facts.closed = u->home->home.closed;
+        u->facts.absent = is_absent(u->home);
         u->facts.over = !list_linked(&u->home->leave) || u->home->move_generation != u->generation;
         enum handover_step next = handover_plan(&u->facts);
         if (next >= HANDOVER_OVER) {
@@ -243,7 +249,11 @@ void handover_visited(struct handover *h, const struct feed_user *user, const st
         }
         u->facts.changed |= v->reported;
         if (u->facts.step == HANDOVER_LOOKS && !u->facts.done) {
-            u->facts.done = v->started_ms > u->step_ms && v->end == VISIT_OK && !v->left_over;
+            u->facts.unserved =
+                u->home->home.unraised || (u->facts.absent && v->end == VISIT_UNKNOWN_USER);
+            u->facts.done = v->started_ms > u->step_ms &&
+                            (u->facts.unserved || (v->end == VISIT_OK && !v->left_over));
+            u->facts.changed |= u->facts.absent;
             u->ask_ms = now_ms(u) + (v->end == VISIT_OK ? 0 : HANDOVER_ASK_MS);
         }
     }
@@ -283,7 +293,7 @@ static bool may_begin(struct handover *h, const struct home_user *home, const st
     } else if (h->homes->mode == MODE_OBSERVE && !home->vouched) {
         name_user(h, home, CAUSE_UNSET);
     }
-    return home->not_before_ms <= uv_now(h->loop) && u != NULL && u->loaded &&
+    return home->not_before_ms <= uv_now(h->loop) && u != NULL && (u->loaded || is_absent(home)) &&
            copy_of(h, home) < COPIES && can_keep_out(h, home) && has_room(h);
 }
 
@@ -296,6 +306,9 @@ static void begin_users(struct handover *h)
         struct home_user *home =
             container_of(list_pop(&h->homes->leaving), struct home_user, leave);
         struct feed_user *user = roster_find(h->roster, home->name);
+        if (user == NULL && is_absent(home)) { /* no sweep has named it */
+            (void)roster_get(h->roster, home->name, &user);
+        }
         list_push_back(&h->homes->leaving, &home->leave);
         if (slot_of(h, home) == NULL && may_begin(h, home, user)) {
             *u = (struct handover_user){.handover = h,

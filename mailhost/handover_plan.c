@@ -9,14 +9,17 @@ enum handover_step handover_plan(const struct handover_facts *f)
         return HANDOVER_OVER;
     }
     if (f->step == HANDOVER_IDLE) { /* closed: an earlier feed may have released the user */
-        return f->closed ? HANDOVER_RECLAIMS : HANDOVER_PREPARES;
+        return f->closed ? HANDOVER_RECLAIMS : f->absent ? HANDOVER_DRAINS : HANDOVER_PREPARES;
+    }
+    if (f->absent && f->step < HANDOVER_DRAINS) {
+        return HANDOVER_DRAINS;
     }
     if (!f->done || f->step >= HANDOVER_WAITS) {
         return !f->late ? f->step : f->closed ? HANDOVER_RECLAIMS : HANDOVER_FAILED;
     }
     switch (f->step) {
         case HANDOVER_LOOKS:
-            return f->changed ? HANDOVER_COPIES : HANDOVER_CLOSES;
+            return f->changed && !f->unserved ? HANDOVER_COPIES : HANDOVER_CLOSES;
         case HANDOVER_COMPARES:
             return HANDOVER_DRAINS;
         default:

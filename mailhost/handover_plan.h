@@ -13,6 +13,8 @@
  *   RELEASES  the record lets the next home take the user over (takeover_plan.h)
  *   WAITS     for that
  *
+ * An absent user needs only DRAINS and LOOKS before CLOSES.
+ *
  * Before CLOSES the feed may serve the user again at any time. After it, only a higher generation
  * in the record allows that. RECLAIMS asks for one, if the next home takes too long. */
 #ifndef MQ_MAILHOST_HANDOVER_PLAN_H
@@ -45,10 +47,12 @@ enum handover_step {
 
 struct handover_facts {
     enum handover_step step;
-    bool done;    /* the step has reached its aim */
-    bool late;    /* the step has taken too long, or cannot reach its aim */
-    bool changed; /* a session or a change was seen since COPIES began, or it has not begun */
-    bool closed;  /* the file of the homes says so */
+    bool done;     /* the step has reached its aim */
+    bool late;     /* the step has taken too long, or cannot reach its aim */
+    bool changed;  /* a session or a change was seen since COPIES began, or it has not begun */
+    bool absent;   /* the record says so */
+    bool unserved; /* the last visit has found no such user, or the map has never let it in */
+    bool closed;   /* the file of the homes says so */
     bool over;
 };
 

@@ -45,6 +45,7 @@ static const char *route_of(const struct home_user *u)
 {
     return u->home.generation == 0       ? MAP_UNKNOWN
            : u->home.closed || u->paused ? MAP_MOVING
+           : u->home.unraised            ? MAP_UNKNOWN
                                          : u->home.store;
 }
 
@@ -424,24 +425,33 @@ static void on_claimed(struct call *c)
 }
 
 /* The watch may have passed a user before a sweep named it. A user without mail is never reported,
- * and so gets no home by itself. The record gives that user only to a store at the right site. */
+ * and so gets no home by itself. The record chooses its store (storage/apply_home.c). */
 static void search_home(struct routes *r, struct feed_user *u)
 {
     Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
+    Mq__Claim facts = MQ__CLAIM__INIT;
     if (r->searches == HOMES_QUESTIONS_MAX || uv_now(r->loop) < u->search_ms) {
         return;
     }
     struct routes_claim *claim = &r->claims[r->searches++];
-    if (r->mode != MODE_MANUAL || has_mail(u) || homes_find(r->homes, u->name) != NULL) {
+    uint64_t waited_ms = uv_now(r->loop) - u->unrouted_ms;
+    facts.is_alone = r->has_claims && problem_find(r->problems, PROBLEM_COPY_FEED, "") != NULL;
+    facts.has_no_mail = !has_mail(u) && u->clean_ms != 0 && u->pending_since_ms == 0;
+    if (waited_ms < ROUTES_CLAIM_MS && !facts.is_alone) {
+        facts.named_ms = clock_wall_ms(&clock_system) - waited_ms;
+    }
+    if (r->mode != MODE_MANUAL || (has_mail(u) && !facts.is_alone) ||
+        homes_find(r->homes, u->name) != NULL) {
         homes_ask(r->homes, u->name);
     } else if (!claim->call.waits) {
         m.user = u->name;
         m.store = (char *)r->config->store;
         m.word = HOME_BEGINS;
+        m.claim = r->has_claims ? &facts : NULL;
         *claim = (struct routes_claim){{.done = on_claimed, .arg = r}, u};
         (void)user_record_confirm(&claim->call, r->homes->uplink, &m);
     }
-    uint64_t pause_ms = ROUTES_SEARCH_MS + (uv_now(r->loop) - u->unrouted_ms) / 4;
+    uint64_t pause_ms = ROUTES_SEARCH_MS + waited_ms / 4;
     u->search_ms = uv_now(r->loop) + (pause_ms < ROUTES_ROUND_MS ? pause_ms : ROUTES_ROUND_MS);
 }
 

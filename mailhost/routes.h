@@ -28,6 +28,7 @@
 #define ROUTES_COUNT_MS  2000u  /* between two searches for users without a line */
 #define ROUTES_SEARCH_MS 250u   /* instead, while the record is asked for them */
 #define ROUTES_NEW_MS    30000u /* a new user may have no line for so long */
+#define ROUTES_CLAIM_MS  20000u /* it waits so long for a sweep of the partner */
 #define ROUTES_FAILURES  2u     /* so many in a row are a problem; one may be a reload */
 #define ROUTES_LATE_MS   10000u /* after a change of its route, a hint may be about older mail */
 
@@ -53,6 +54,7 @@ struct routes {
     const uint32_t *sweep;           /* the last one that has named all users; 0: none has */
     const struct store_facts *facts; /* version 0: not known */
     struct problems *problems;
+    bool has_claims; /* the cluster has FEATURE_LEVEL_ACCOUNTS; the owner may change it */
 
     /* Each change of a route or of the mode has a higher version. 0 stands for "none yet". */
     uint64_t version, large_version, small_version;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
 
 #include "base/backoff.h"
 #include "base/clock.h"
@@ -58,6 +59,16 @@ static int work_folders_last(const void *a, const void *b)
     return (strstr(x->name, WORK_FOLDER) != NULL) - (strstr(y->name, WORK_FOLDER) != NULL);
 }
 
+static bool is_absent(const struct takeover_user *u)
+{
+    const struct takeover *t = u->takeover;
+    const struct home_user *user = u->user;
+    return t->accounts->is_on && (u->unknown || user->account.found == ACCOUNT_ENDED) &&
+           takeover_plan_absent(user->account.recorded != ACCOUNT_OPEN || user->home.unraised,
+                                t->accounts->world->nobody_listed, user->account.absent_ms,
+                                user->automatic ? t->homes->place.lag_before_ms : 0);
+}
+
 static void on_listed(struct child *c)
 {
     struct takeover_user *u = c->arg;
@@ -70,12 +81,19 @@ static void on_listed(struct child *c)
     if (u->facts.listed > 0) {
         qsort(u->boxes, u->facts.listed, sizeof(*u->boxes), work_folders_last);
     }
-    advance(u, u->status == OK && !whole ? STATUS_IO : u->status);
+    u->unknown = c->exit_status == EX_NOUSER;
+    u->facts.absent = is_absent(u);
+    if (u->unknown && !u->facts.absent) {
+        u->user->account.is_doubted = true;
+        accounts_touch(u->takeover->accounts, u->user);
+    }
+    advance(u, u->status == OK && !whole && !u->facts.absent ? STATUS_IO : u->status);
 }
 
 static enum status list(struct takeover_user *u)
 {
     u->status = OK;
+    u->unknown = false;
     u->lane->child.output = on_listing;
     u->lane->child.ended = on_listed;
     u->lane->child.arg = u;
@@ -173,7 +191,8 @@ static enum status raise_next(struct takeover_user *u)
 {
     const struct takeover_box *b = &u->boxes[u->facts.raised];
     uint64_t room =
-        takeover_plan_room(u->takeover->homes->recovered, u->user->fails_over, u->generation);
+        takeover_plan_room(u->takeover->homes->recovered,
+                           u->user->fails_over || u->user->home.unraised, u->generation);
     return dsync_start_raise(
         &u->lane->dsync, u->user->name, b->name,
         (uint32_t)takeover_plan_number(b->uidnext, b->others_uidnext, room, UINT32_MAX),
@@ -197,10 +216,12 @@ static void on_confirmed(struct call *c)
 static enum status confirm(struct takeover_user *u)
 {
     Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
+    Mq__Account account = MQ__ACCOUNT__INIT;
     uint64_t known = u->user->home.generation;
     m.user = u->user->name;
     m.store = (char *)u->takeover->config->store;
     m.generation = u->generation;
+    m.account = u->facts.absent ? &account : NULL;
     m.known_generation = known < UINT32_MAX ? (uint32_t)known : UINT32_MAX;
     u->confirm = (struct call){.done = on_confirmed, .arg = u};
     return user_record_confirm(&u->confirm, u->takeover->uplink, &m);
@@ -250,6 +271,7 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
              status_name(cause != CAUSE_NONE ? STATUS_NOT_FOUND : status),
              cause == CAUSE_NO_COPY  ? "this store has none of the user's mailboxes"
              : cause == CAUSE_BEHIND ? "the copy was further behind than failover.max_lag"
+             : u->unknown            ? "Dovecot on this host does not know the user"
                                      : why[u->facts.step]);
     homes_ask(t->homes, u->user->name); /* the user may have been removed */
     u->user->not_before_ms =
@@ -282,6 +304,7 @@ static void over(struct takeover_user *u, enum takeover_step end, enum status st
     u->boxes = NULL;
     u->user = NULL;
     u->uidvalidity = 0;
+    u->unknown = false;
     u->facts = (struct takeover_facts){0};
 }
 
@@ -461,6 +484,7 @@ void takeover_tick(struct takeover *t)
         if (!list_linked(&u->user->move) || (!synced && t->homes->file.failed != OK)) {
             advance(u, t->homes->file.failed);
         } else if (gate_clear(t->gate, u->user->name) && has_noted_loss(u) && synced &&
+                   homes_settled(u->user, u->user->account.ended_ms) &&
                    routes_in_force(t->routes, u->user)) {
             advance(u, OK);
         }

@@ -12,6 +12,7 @@
 #ifndef MQ_MAILHOST_TAKEOVER_H
 #define MQ_MAILHOST_TAKEOVER_H
 
+#include "mailhost/accounts.h"
 #include "mailhost/copy/gate.h"
 #include "mailhost/copy/homes.h"
 #include "mailhost/dovecot/listing.h"
@@ -49,6 +50,7 @@ struct takeover_user {
     struct takeover_facts facts;
     enum status status;   /* of the step */
     uint64_t complete_ms; /* of the old home, before the record was read */
+    bool unknown;         /* Dovecot has no such user */
     bool lacks;           /* this store lacks some mail of the old home */
     uint32_t uidvalidity; /* new folders must get a higher one */
     struct takeover_box *boxes;
@@ -66,6 +68,7 @@ struct takeover {
     struct uplink *uplink;
     struct gate *gate;
     struct homes *homes;
+    struct accounts *accounts;
     const struct routes *routes;
     struct roster *roster;
     struct problems *problems;

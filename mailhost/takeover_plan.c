@@ -20,7 +20,7 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
         case TAKEOVER_CLOSES:
             return TAKEOVER_LISTS;
         case TAKEOVER_LISTS:
-            return TAKEOVER_ASKS;
+            return f->absent ? TAKEOVER_CONFIRMS : TAKEOVER_ASKS;
         case TAKEOVER_ASKS:
         case TAKEOVER_RAISES:
             return lacks_copy(f)           ? TAKEOVER_NO_COPY
@@ -33,6 +33,11 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
         default:
             return f->step;
     }
+}
+
+bool takeover_plan_absent(bool recorded, bool nobody_listed, uint64_t absent_ms, uint64_t since_ms)
+{
+    return recorded || (!nobody_listed && absent_ms != 0 && absent_ms >= since_ms);
 }
 
 /* Four rooms cover a few repeated tries of the old home. That home may have taken this larger room,

@@ -11,7 +11,9 @@
  *
  * A user without a copy is not taken over, because a mail store that is not mounted looks the same.
  * The user waits, and `status` says so. The first mailbox in this store ends that. In an automatic
- * failover a user also waits if the copy was too far behind. */
+ * failover a user also waits if the copy was too far behind.
+ *
+ * An absent account goes from LISTS to CONFIRMS. All steps are repeated when it returns. */
 #ifndef MQ_MAILHOST_TAKEOVER_PLAN_H
 #define MQ_MAILHOST_TAKEOVER_PLAN_H
 
@@ -43,6 +45,7 @@ enum takeover_step {
 struct takeover_facts {
     enum takeover_step step; /* the one that has just ended */
     bool failed;
+    bool absent;             /* the account is absent, so Dovecot cannot list or raise it */
     bool behind;             /* the copy was further behind than failover.max_lag */
     bool withdrawn;          /* the record has another order by now, or the feed stops */
     uint32_t listed, raised; /* mailboxes of this store */
@@ -52,6 +55,10 @@ struct takeover_facts {
 };
 
 enum takeover_step takeover_plan(const struct takeover_facts *f);
+/* Dovecot here does not know the user. Is the account absent, or does only this host lack it?
+ * absent_ms: as in struct account_answer. A name that vanished here before since_ms, and never at
+ * the home, is that of a user who would have no mail. */
+bool takeover_plan_absent(bool recorded, bool nobody_listed, uint64_t absent_ms, uint64_t since_ms);
 /* A lost home may have raised its numbers by a room of its own, which the record lacks. A report
  * proves nothing, because one with the old numbers can arrive late. So each failover needs more
  * room than a switchover. generation: of the next home. */

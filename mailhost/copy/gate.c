@@ -56,7 +56,8 @@ struct gate_session {
      * waits for a run. */
     bool repeats;
     struct prune prune;
-    struct uuid probe;
+    struct uuid probe, inbox; /* as the home has said in its BEGIN */
+    uint64_t ended_ms;        /* as the record has it */
     struct repair_progress repair;
     struct repair_scan scan;
     enum mail_way way;
@@ -322,8 +323,9 @@ static void on_offered(void *arg, const struct deletion *message)
 static void open_dovecot(struct gate_session *s, enum mail_way way)
 {
     const struct feed_config *c = s->gate->config;
-    struct dsync_mailbox m =
-        way == MAIL_REFILL ? s->scan.mailbox : (struct dsync_mailbox){.guid = s->probe};
+    struct dsync_mailbox m = way == MAIL_REFILL
+                                 ? s->scan.mailbox
+                                 : (struct dsync_mailbox){.guid = s->probe, .source = s->inbox};
     s->gate->name_here(s->gate, m.name);
     if (way > MAIL_REFILL) { /* this store sends */
         struct bytes own = s->gate->unreadable(s->gate, s->user);
@@ -362,6 +364,7 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     }
     s->scan.record_ms = s->scan.record_ms != 0 ? s->scan.record_ms : result->applied_ms;
     s->moved = result->home != NULL && result->home->generation > 1;
+    s->ended_ms = result->home != NULL ? result->home->ended_ms : 0;
     /* Nothing is repaired before the probe has shown that these are not the files of the home. */
     if (repair_follow(&s->repair, result->home) || !uuid_zero(&s->probe)) {
         repair_follow(&s->repair, NULL);
@@ -564,6 +567,8 @@ static void on_record(struct user_record *r, enum status status)
         session_over(s, s->end, s->why);
     } else if (s->repair.kind != REPAIR_NONE && s->gate->config->names.separator == '\0') {
         session_over(s, MAIL_END_FAILED, "the feed of the copy has just started");
+    } else if (!s->gate->settled(s->gate, s->user, s->ended_ms)) {
+        session_over(s, MAIL_END_FAILED, "the copy still has the mail of an ended account");
     } else if (s->moved && !s->gate->reported(s->gate, s->user)) {
         /* This store may have mail that the home never had, and the record does not know it yet. */
         session_over(s, MAIL_END_FAILED, "the mail of the copy is not reported yet");
@@ -600,6 +605,10 @@ static enum status take_begin(struct gate_session *s, const struct frame *f)
     if (valid) {
         snprintf(s->user, sizeof(s->user), "%s", m->user);
         memcpy(s->probe.bytes, m->probe.data, sizeof(s->probe));
+        s->inbox = (struct uuid){0};
+        if (m->inbox.len == sizeof(s->inbox)) {
+            memcpy(s->inbox.bytes, m->inbox.data, sizeof(s->inbox));
+        }
         s->repair = repair_decode(m->repair);
         s->lacks_folders = m->lacks_folders;
         s->repeats = false;

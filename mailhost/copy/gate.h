@@ -57,6 +57,8 @@ struct gate {
     void (*refilled)(struct gate *g, const char *user, const struct uuid *mailbox);
     /* Does the record know what this store had when its feed started? */
     bool (*reported)(struct gate *g, const char *user);
+    /* As homes_settled(). */
+    bool (*settled)(struct gate *g, const char *user, uint64_t ended_ms);
     /* The messages of this store that Dovecot cannot read, as deletion_filter_rules has them. */
     struct bytes (*unreadable)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */

@@ -5,7 +5,7 @@
  *   mode NUMBER
  *   pair NUMBER STAGE LOST LAG_BEFORE_MS PARTNER
  *   revoked KIND NAME BEFORE_MS
- *   home GENERATION CHANGED_MS open|closed STORE USER
+ *   home GENERATION CHANGED_MS open|closed|unraised STORE USER
  *
  * A user is never removed: a user database that is empty for a moment must not open the gate. */
 #include "mailhost/copy/homes.h"
@@ -43,6 +43,7 @@ struct homes_plan homes_plan(const struct known_home *known, const Mq__Home *row
         p.moves_here = to_here && !waits;
         p.leaves = from_here && home_move_is_planned(row->stage);
         p.home.closed = p.moves_here || (from_here && (!waits || (known->closed && !higher)));
+        p.home.unraised = row->unraised && strcmp(p.home.store, here) == 0;
     }
     p.disputed = strcmp(p.home.store, row->store) != 0 ||
                  (!counts && (p.home.closed || row->next[0] != '\0'));
@@ -216,7 +217,10 @@ static uint64_t add_user(struct homes *h, const struct home_user *u)
 {
     return state_file_add(&h->file, "home\t%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t%s",
                           u->home.generation, u->home.changed_ms,
-                          u->home.closed ? "closed" : "open", u->home.store, u->name);
+                          u->home.closed     ? "closed"
+                          : u->home.unraised ? "unraised"
+                                             : "open",
+                          u->home.store, u->name);
 }
 
 static void add_each(void *arg, struct home_user *u)
@@ -283,7 +287,8 @@ static bool take_line(struct state_file *f, char *line)
     if (u != NULL) {
         u->home.generation = strtoull(field[1], NULL, 10);
         u->home.changed_ms = strtoull(field[2], NULL, 10);
-        u->home.closed = strcmp(field[3], "open") != 0;
+        u->home.unraised = strcmp(field[3], "unraised") == 0;
+        u->home.closed = strcmp(field[3], "open") != 0 && !u->home.unraised;
         snprintf(u->home.store, sizeof(u->home.store), "%s", field[4]);
     }
     return u != NULL;
@@ -408,7 +413,13 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     }
     struct known_home before = u->home;
     struct homes_plan p = homes_plan(&before, row, h->config->store);
-    bool changes = strcmp(p.home.store, before.store) != 0 || p.home.closed != before.closed;
+    bool changes = strcmp(p.home.store, before.store) != 0 || p.home.closed != before.closed ||
+                   p.home.unraised != before.unraised;
+    bool is_news = u->read_ms == 0 || p.home.changed_ms != before.changed_ms;
+    bool forgot = row->absences != u->account.absences;
+    u->account.recorded = row->account < ACCOUNTS ? (enum account_state)row->account : ACCOUNT_OPEN;
+    u->account.ended_ms = row->ended_ms;
+    u->account.absences = row->absences;
     u->read_ms = read_ms;
     u->homeless = false;
     u->home = p.home;
@@ -424,6 +435,9 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     }
     if (changes) {
         h->changed(h->arg, u);
+    }
+    if (is_news || forgot) {
+        h->told(h->arg, u, forgot);
     }
 }
 

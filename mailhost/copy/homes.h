@@ -38,6 +38,7 @@ struct known_home {
     uint64_t generation; /* 0: the home is not known */
     uint64_t changed_ms; /* Home.changed_ms of the newest row that counted */
     bool closed; /* the user moves to or from this store. It serves no client, and admits no run */
+    bool unraised; /* it came here while it was absent. No client is served before a takeover */
 };
 
 struct home_user {
@@ -63,6 +64,18 @@ struct home_user {
     uint64_t not_before_ms;
     uint64_t reclaim_ms; /* for mailhost/reclaim.h: the next try */
     unsigned failures;
+    struct {                         /* for mailhost/accounts.h */
+        enum account_state recorded; /* these three are as in the record */
+        uint64_t ended_ms;
+        uint32_t absences;
+        enum account_state found; /* by the last look of the helper, as absent_ms */
+        uint64_t absent_ms;
+        uint64_t looked_ms;  /* 0: there was no look */
+        uint64_t settled_ms; /* ended_ms at that look */
+        struct uuid inbox;   /* as the roster had it then */
+        bool is_doubted;     /* a takeover has not found the user */
+        struct list due;
+    } account;
     struct { /* for mailhost/routes.h */
         struct list changed, drain;
         uint64_t version, changed_ms, in_force_ms;
@@ -93,8 +106,10 @@ struct homes {
     struct problems *problems;
     bool (*has_shard)(void *arg, shard_id shard); /* with users of this store */
     bool (*has_user)(void *arg, const char *user);
-    /* The user has another home than before, or its `closed` has changed. */
+    /* The user has another home than before, or its `closed` or `unraised` has changed. */
     void (*changed)(void *arg, struct home_user *u);
+    /* The record has a new row of the user. forgot: it has forgotten the user's mailboxes. */
+    void (*told)(void *arg, struct home_user *u, bool forgot);
     void *arg;
     /* What the cluster has said about the partner (FeedAnswer). */
     char partner[SETTING_ITEM_MAX];
@@ -168,6 +183,11 @@ void homes_moved(struct homes *h, struct home_user *u);
 static inline bool homes_synced(const struct homes *h, const struct home_user *u)
 {
     return u->line <= h->file.synced;
+}
+/* Has this store given up the mail of each account with this name that has ended by then? */
+static inline bool homes_settled(const struct home_user *u, uint64_t ended_ms)
+{
+    return ended_ms <= u->account.settled_ms;
 }
 /* True while a shard of this store's users does not answer: nobody should wait for the record. */
 bool homes_alone(const struct homes *h);

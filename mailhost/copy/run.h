@@ -14,8 +14,9 @@ struct run {
     bool probes;                /* a folder with the GUID `probe` is made first */
     struct uuid probe;
     const struct buffer *unreadable; /* the messages to leave out (deletion_filter_rules) */
-    bool lacks_folders;              /* see MailBegin */
-    bool must_gain;                  /* the run fails if it ends `in_vain` */
+    bool lacks_folders;              /* see MailBegin, also for the next */
+    struct uuid inbox;
+    bool must_gain; /* the run fails if it ends `in_vain` */
     struct prune_bounds prune;
     struct repair_progress repair;
     const struct buffer *replayed; /* for a repair: see FRAME_MAIL_BEGIN; may be NULL */

@@ -81,7 +81,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     /* Each user has one of these for each copy. That of the third store points to the other. */
     const struct copy_user *partner;
     bool has_folders; /* set by the owner: its last visit found all mailboxes of the record */
-    bool important;   /* set by the owner */
+    bool important;   /* set by the owner, as the next */
+    struct uuid inbox;
     /* Runs: */
     enum copy_state state;
     enum copy_reason why; /* while it runs: that of the next run, if `again` */

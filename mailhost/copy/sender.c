@@ -177,6 +177,7 @@ static void ask_gate(struct sender *r)
     m.gained_ms = r->run.prune.gained_ms;
     m.unreadable = (ProtobufCBinaryData){r->run.unreadable->size, r->run.unreadable->data};
     m.lacks_folders = r->run.lacks_folders;
+    m.inbox = (ProtobufCBinaryData){sizeof(r->run.inbox), r->run.inbox.bytes};
     m.probe = (ProtobufCBinaryData){sizeof(r->run.probe), r->run.probe.bytes};
     enter(r, SENDER_ASKS);
     const struct buffer *ids = r->run.replayed;

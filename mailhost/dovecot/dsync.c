@@ -420,6 +420,12 @@ enum status dsync_start_raise(struct dsync *d, const char *user, const char *mai
     return n >= sizeof(m.name) ? STATUS_TOO_BIG : dsync_start(d, task, user, &m, NULL);
 }
 
+enum status dsync_start_account(struct dsync *d, const char *user, const struct account_question *q)
+{
+    struct dsync_order order = {.task = DSYNC_ACCOUNT, .account = *q};
+    return start(d, &order, user, (struct bytes){0});
+}
+
 void dsync_prepare(struct dsync *d)
 {
     struct dsync_order order = {.task = DSYNC_CONNECT};

@@ -91,6 +91,9 @@ enum status dsync_start_home(struct dsync *d, const char *user, struct bytes sta
  * TOO_BIG: the name is too long. */
 enum status dsync_start_raise(struct dsync *d, const char *user, const char *mailbox,
                               uint32_t uidnext, uint64_t modseq);
+/* DSYNC_ACCOUNT. INVALID, BUSY and CLOSED as dsync_start(). */
+enum status dsync_start_account(struct dsync *d, const char *user,
+                                const struct account_question *q);
 /* Between two runs: Dovecot starts its process now, so that the next run need not wait for it. */
 void dsync_prepare(struct dsync *d);
 /* At home, in data(): the processor time of Dovecot since the last call, or since opened(). */

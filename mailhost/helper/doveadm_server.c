@@ -18,7 +18,8 @@
 
 #include "base/clock.h"
 
-#define CONNECT_S       30 /* while Dovecot's queue of new connections is full */
+#define ANY_FOLDER      WORK_FOLDER "stamp" /* it never exists */
+#define CONNECT_S       30                  /* while Dovecot's queue of new connections is full */
 #define COMMAND_MAX     (DSYNC_STATE_MAX + 16384u)
 #define SPAWN_WORDS_MAX 16u
 #define ERROR_HEAD      48u /* bytes of a long error that stay: its start names the folder */
@@ -362,9 +363,8 @@ bool doveadm_server_stream(struct doveadm_server *s, const char *const *words,
     return doveadm_server_receive(s);
 }
 
-/* Dovecot answers {"USER":{"FIELD":"VALUE"}}. A quote inside a name is escaped. Returns "" if the
- * answer has no such field. */
-static const char *user_field(struct doveadm_server *s, const char *field)
+/* Dovecot answers {"USER":{"FIELD":"VALUE"}}. A quote inside a name is escaped. */
+const char *doveadm_server_field(struct doveadm_server *s, const char *field)
 {
     char key[16];
     if (!doveadm_server_run(s, WORDS("user", "-f", field, s->user))) {
@@ -379,7 +379,7 @@ static const char *user_field(struct doveadm_server *s, const char *field)
 
 bool doveadm_server_owns_name(struct doveadm_server *s)
 {
-    const char *value = user_field(s, "user");
+    const char *value = doveadm_server_field(s, "user");
     return value != NULL &&
            (value[0] == '\0' || strcmp(value, s->user) == 0 ||
             doveadm_server_fail(s, DSYNC_FAILED, "Dovecot takes this name for that of %.200s",
@@ -389,13 +389,13 @@ bool doveadm_server_owns_name(struct doveadm_server *s)
 /* Dovecot takes a number or a name. Without either it uses the ids that it runs with. */
 bool doveadm_server_account(struct doveadm_server *s, struct doveadm_account *out)
 {
-    const char *value = user_field(s, "uid");
+    const char *value = doveadm_server_field(s, "uid");
     if (value == NULL) {
         return false;
     }
     const struct passwd *user = getpwnam(value);
     out->uid = user != NULL ? user->pw_uid : value[0] ? (uid_t)strtoul(value, NULL, 10) : geteuid();
-    if ((value = user_field(s, "gid")) == NULL) {
+    if ((value = doveadm_server_field(s, "gid")) == NULL) {
         return false;
     }
     const struct group *group = getgrnam(value);
@@ -473,4 +473,23 @@ bool doveadm_server_list(struct doveadm_server *s, const char *fields, const cha
 bool doveadm_server_lists_inbox(const char *prefix)
 {
     return prefix[0] == '\0' || strncmp(prefix, "INBOX", strlen("INBOX")) == 0;
+}
+
+/* Dovecot names no top. So it is asked for the path of a folder, which is cut off. dbox has its
+ * folders one level down. */
+char *doveadm_server_top(struct doveadm_server *s, const char *type, const char *prefix)
+{
+    static const char dbox[] = "/mailboxes";
+    char folder[SETTING_ITEM_MAX + sizeof(ANY_FOLDER)];
+    snprintf(folder, sizeof(folder), "%s" ANY_FOLDER, prefix);
+    const char *path = doveadm_server_run(s, WORDS("mailbox path", "-t", type, "--", folder))
+                           ? doveadm_server_value(s)
+                           : NULL;
+    const char *name = path != NULL && path[0] == '/' ? strstr(path, ANY_FOLDER) : NULL;
+    if (name == NULL) {
+        return NULL;
+    }
+    size_t n = (size_t)((const char *)memrchr(path, '/', (size_t)(name - path)) - path);
+    bool is_dbox = n > strlen(dbox) && memcmp(path + n - strlen(dbox), dbox, strlen(dbox)) == 0;
+    return strndup(path, is_dbox ? n - strlen(dbox) : n);
 }

@@ -70,6 +70,11 @@ const char *doveadm_value(char *answer, size_t size, size_t *at);
 bool doveadm_server_keeps(struct doveadm_server *s);
 /* Fails if Dovecot resolves the user's name to another one. */
 bool doveadm_server_owns_name(struct doveadm_server *s);
+/* A field of the userdb; valid until the next command. "": the user has none. NULL: a failure. */
+const char *doveadm_server_field(struct doveadm_server *s, const char *field);
+/* The directory with all folders of the user, for a type of `mailbox path`. prefix: of the
+ * namespace with the INBOX. The caller frees the result. NULL: there is none. */
+char *doveadm_server_top(struct doveadm_server *s, const char *type, const char *prefix);
 bool doveadm_server_account(struct doveadm_server *s, struct doveadm_account *out);
 /* Fails with the first error that Dovecot has logged for this user since the last command. true:
  * it has logged none, and `end` and `why` stay. It starts a program. */

@@ -5,6 +5,7 @@
 #define MQ_MAILHOST_HELPER_DSYNC_ORDER_H
 
 #include "mailhost/helper/doveadm_command.h"
+#include "proto/states.h"
 #include "proto/undelete.h"
 
 /* For about 2,200 mailboxes. A run without a state is slower, and copies the same. */
@@ -38,6 +39,7 @@ enum dsync_task {
     DSYNC_CHANGES, /* UID, GUID, MODSEQ, flags, date, size */
     DSYNC_UIDS,    /* no run. The text of DSYNC_OK has the UIDs in `guid`, as IMAP writes them */
     DSYNC_STAMPS,  /* no run; see stamp.h */
+    DSYNC_ACCOUNT, /* no run (account.h). The text of DSYNC_OK is a struct account_answer */
     /* No runs (work_folder.h). The text has UIDs, as IMAP writes them: */
     DSYNC_LEND,
     DSYNC_KEEP,
@@ -68,12 +70,23 @@ enum dsync_tidy { TIDY_NOTHING, TIDY_PROBE, TIDY_REJOIN, TIDY_ALL };
 
 struct dsync_mailbox {
     struct uuid guid;
-    struct uuid source; /* its GUID in the copy. That differs only for a stray INBOX */
+    struct uuid source; /* its GUID in the copy, if that differs. DSYNC_COPY: the home's INBOX */
     struct uuid staged; /* that of the work folder which will take its place */
     uint32_t uidvalidity, uidnext;
     uint64_t modseq, messages;
     uint8_t subscribed;
     char name[DSYNC_MAILBOX_MAX + 1];
+};
+
+struct account_question {
+    uint64_t ended_ms; /* as the record has it */
+    uint8_t at_home;
+    uint8_t only_files; /* Dovecot is not asked while the mail of an absent user is still there */
+};
+
+struct account_answer {
+    uint64_t absent_ms; /* wall clock. 0: the user is not absent, or this host has never had it */
+    uint32_t state;     /* enum account_state */
 };
 
 struct dsync_order {
@@ -83,6 +96,7 @@ struct dsync_order {
     struct folder_names names;
     struct dsync_mailbox mailbox;
     struct undelete undelete;
+    struct account_question account;
 };
 
 enum dsync_end {

@@ -15,6 +15,7 @@
 #include "base/list.h"
 #include "mailhost/base/dsync_state.h"
 #include "mailhost/base/uid_set.h"
+#include "mailhost/helper/account.h"
 #include "mailhost/helper/answer.h"
 #include "mailhost/helper/kept.h"
 #include "mailhost/helper/reader.h"
@@ -36,6 +37,7 @@ struct worker {
     struct reading reading;
     struct uid_set uids;
     struct stamps stamps;
+    struct account_answer account;
     uint64_t kept;
     struct dsync_listed listed[LISTED_MAX];
     size_t listed_n;
@@ -224,6 +226,9 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
     if (probe.text[0] != '\0') {
         return doveadm_server_fail(s, DSYNC_SAME_STORAGE, "both hosts see the same folders");
     }
+    if (o->task == DSYNC_COPY) {
+        account_prepare(s, o);
+    }
     (void)kept_prepare(s, NULL); /* dsync moves a message that has the UID of another one */
     snprintf(user, sizeof(user), "-u%s", o->user);
     if (!doveadm_server_send(s, WORDS("dsync-server", user, "-T", w->silence)) ||
@@ -361,6 +366,8 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_STAMPS:
             stamp_users(s, o->names.prefix, text, &w->stamps);
             return true;
+        case DSYNC_ACCOUNT:
+            return account_look(s, o, &w->account);
         case DSYNC_WHY:
             return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
@@ -425,7 +432,8 @@ static void work(struct worker *w)
             ? carry_out(w, &order.o, order.text)
             : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
     bool looks = order.o.task >= DSYNC_LIST && order.o.task <= DSYNC_UIDS;
-    if (!done && s->logged && !looks) { /* the feed repeats a failed look in the slow way */
+    /* The feed repeats a failed look in the slow way. */
+    if (!done && s->logged && !looks && order.o.task != DSYNC_ACCOUNT) {
         (void)doveadm_server_log_is_clean(s);
     }
     if (!done) {
@@ -434,6 +442,8 @@ static void work(struct worker *w)
         say(w, DSYNC_OK, w->uids.text, w->uids.size, -1);
     } else if (order.o.task == DSYNC_STAMPS) {
         say(w, DSYNC_OK, (const char *)&w->stamps, sizeof(w->stamps), -1);
+    } else if (order.o.task == DSYNC_ACCOUNT) {
+        say(w, DSYNC_OK, (const char *)&w->account, sizeof(w->account), -1);
     } else if (looks) {
         bool fits = s->answer_n <= DSYNC_STATE_MAX;
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);

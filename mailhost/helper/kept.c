@@ -20,7 +20,7 @@
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 #define MAIL      "mail"
-#define DEPTH_MAX 8u /* of directories; a Maildir needs four */
+#define DEPTH_MAX 256u /* of directories; folders may be nested */
 
 static bool failed(struct doveadm_server *s, const char *what)
 {
@@ -30,7 +30,7 @@ static bool failed(struct doveadm_server *s, const char *what)
 
 /* ---- keeping ---- */
 
-static int open_top(const struct doveadm_server *s)
+int kept_open(const struct doveadm_server *s)
 {
     int top = open(s->config->kept_directory, DIRECTORY & ~O_NOFOLLOW);
     if (top >= 0 && faccessat(top, KEPT_MARK, F_OK, 0) != 0) {
@@ -40,7 +40,7 @@ static int open_top(const struct doveadm_server *s)
     return top;
 }
 
-static bool is_user_name(const char *name)
+bool kept_takes_user(const char *name)
 {
     errno = EINVAL;
     return strchr(name, '/') == NULL && name[0] != '.';
@@ -48,7 +48,7 @@ static bool is_user_name(const char *name)
 
 static int open_user(int top, const char *name)
 {
-    if (!is_user_name(name)) {
+    if (!kept_takes_user(name)) {
         return -1;
     }
     if (mkdirat(top, name, 0711) == 0) {
@@ -78,7 +78,7 @@ static bool make_maildir(struct doveadm_server *s, int user)
 
 bool kept_prepare(struct doveadm_server *s, int *out_directory)
 {
-    int top = open_top(s);
+    int top = kept_open(s);
     if (top < 0) {
         return doveadm_server_fail(s, DSYNC_FAILED,
                                    "%s is not prepared: mount its disk, or run mailfeed configure",
@@ -299,25 +299,14 @@ static uint64_t expire_user(int top, const char *name, time_t before)
     return removed;
 }
 
-void kept_expire(struct doveadm_server *s)
+static bool is_our_link(int parent, const char *name, char out[PATH_MAX])
 {
-    uint64_t now_ms = clock_wall_ms(&clock_system), retention_ms = s->config->retention_ms;
-    DIR *top = now_ms > retention_ms ? fdopendir(open_top(s)) : NULL;
-    while ((s->user = next_name(top)) != NULL) {
-        (void)doveadm_server_wait(s, -1, -1, 0); /* ends this process if the feed has ended */
-        if (expire_user(dirfd(top), s->user, (time_t)((now_ms - retention_ms) / 1000)) > 0 &&
-            doveadm_user_valid(s->user)) {
-            s->lost = false;
-            doveadm_server_renew(s);
-            (void)doveadm_server_run(s, WORDS("purge"));
-        }
-    }
-    if (top != NULL) {
-        closedir(top);
-    }
+    struct stat st;
+    ssize_t n = readlinkat(parent, name, out, PATH_MAX - 1);
+    out[n > 0 ? n : 0] = '\0';
+    return n > 0 && fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+           st.st_uid == geteuid() && strncmp(basename(out), KEPT_BESIDE, strlen(KEPT_BESIDE)) == 0;
 }
-
-/* ---- erasing ---- */
 
 static bool erase_tree(int parent, const char *name, unsigned depth, bool removes, uint64_t *files)
 {
@@ -325,7 +314,9 @@ static bool erase_tree(int parent, const char *name, unsigned depth, bool remove
     if (d == NULL && errno == ENOENT) {
         return true;
     }
-    bool erased = true;
+    char beside[PATH_MAX];
+    bool erased = d != NULL || !is_our_link(parent, name, beside) ||
+                  erase_tree(AT_FDCWD, beside, depth + 1, removes, files);
     int flags = d != NULL ? AT_REMOVEDIR : 0;
     *files += d == NULL;
     for (const char *entry; erased && d != NULL && (entry = next_name(d)) != NULL;) {
@@ -337,13 +328,58 @@ static bool erase_tree(int parent, const char *name, unsigned depth, bool remove
     return erased && (!removes || unlinkat(parent, name, flags) == 0);
 }
 
+/* The directory of an account has the time of its end. */
+static void expire_ended(int top, time_t before)
+{
+    uint64_t files = 0;
+    DIR *all = open_directory(top, KEPT_ENDED);
+    for (const char *user; (user = next_name(all)) != NULL;) {
+        DIR *d = open_directory(dirfd(all), user);
+        for (const char *account; (account = next_name(d)) != NULL;) {
+            (void)(is_older(dirfd(d), account, before) &&
+                   erase_tree(dirfd(d), account, 0, true, &files));
+        }
+        if (d != NULL) {
+            closedir(d);
+        }
+        (void)unlinkat(dirfd(all), user, AT_REMOVEDIR);
+    }
+    if (all != NULL) {
+        closedir(all);
+    }
+}
+
+void kept_expire(struct doveadm_server *s)
+{
+    uint64_t now_ms = clock_wall_ms(&clock_system), retention_ms = s->config->retention_ms;
+    DIR *top = now_ms > retention_ms ? fdopendir(kept_open(s)) : NULL;
+    while ((s->user = next_name(top)) != NULL) {
+        (void)doveadm_server_wait(s, -1, -1, 0); /* ends this process if the feed has ended */
+        if (expire_user(dirfd(top), s->user, (time_t)((now_ms - retention_ms) / 1000)) > 0 &&
+            doveadm_user_valid(s->user)) {
+            s->lost = false;
+            doveadm_server_renew(s);
+            (void)doveadm_server_run(s, WORDS("purge"));
+        }
+    }
+    if (top != NULL) {
+        expire_ended(dirfd(top), (time_t)((now_ms - retention_ms) / 1000));
+        closedir(top);
+    }
+}
+
+/* ---- erasing ---- */
+
 bool kept_erase(struct doveadm_server *s, bool removes, uint64_t *out_files)
 {
-    int top = open_top(s);
+    int top = kept_open(s);
+    char ended[PATH_MAX];
+    snprintf(ended, sizeof(ended), KEPT_ENDED "/%s", s->user);
     *out_files = 0;
-    bool erased = (top >= 0 && is_user_name(s->user) &&
-                   erase_tree(top, s->user, 0, removes, out_files) && fsync(top) == 0) ||
-                  failed(s, "erase the kept mail");
+    bool erased =
+        (top >= 0 && kept_takes_user(s->user) && erase_tree(top, ended, 0, removes, out_files) &&
+         erase_tree(top, s->user, 0, removes, out_files) && fsync(top) == 0) ||
+        failed(s, "erase the kept mail");
     close(top);
     return erased;
 }

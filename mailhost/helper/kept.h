@@ -8,6 +8,8 @@
  *       mail/.GUID/                        the messages that this mailbox has lost
  *       mail/.GUID-replaced/               those that a repair took from a copy, damaged or not
  *       mail/.GUID-damaged/                those that it took from a home
+ *   [copy] kept_directory/KEPT_ACCOUNTS/   see account_note.h
+ *   [copy] kept_directory/KEPT_ENDED/USER/GUID/   the copy and kept mail of an ended account
  *
  * A deletion is a move into this namespace. So it fails where the namespace does not work, and
  * destroys nothing. Dovecot's plugin lazy_expunge is a second safeguard: it keeps whatever else an
@@ -26,9 +28,18 @@
 /* An empty file. Without it nothing is kept in the directory, and nothing is removed from it. */
 #define KEPT_MARK ".mailquorum"
 
+#define KEPT_ACCOUNTS ".accounts"
+#define KEPT_ENDED    ".ended"
+/* A copy on another disk stays there under a name that begins so. KEPT_ENDED has a link to it. */
+#define KEPT_BESIDE ".mailquorum-ended-"
+
 #define KEPT_REPLACED "-replaced"
 #define KEPT_DAMAGED  "-damaged"
 
+/* Returns the directory, or -1 if it lacks KEPT_MARK. */
+int kept_open(const struct doveadm_server *s);
+/* Can a file have the name of this user? */
+bool kept_takes_user(const char *name);
 /* Makes the directories of s->user. out_directory: the first of them, open; may be NULL. */
 bool kept_prepare(struct doveadm_server *s, int *out_directory);
 /* DSYNC_PRUNE and DSYNC_PRUNE_FOLDER. The name of o->mailbox is as the record has it.
@@ -44,8 +55,8 @@ bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
 /* Removes what is older than [copy] retention, also of users who no longer exist. Dovecot then
  * frees the room that these users' deletions still take in an mdbox. */
 void kept_expire(struct doveadm_server *s);
-/* For `mailfeed erase`: counts the files in the directory of s->user, and with `removes` removes
- * it. No order of the feed leads here. */
+/* For `mailfeed erase`: counts the files of s->user and of ended accounts with this name. With
+ * `removes` it removes them. No order of the feed leads here. */
 bool kept_erase(struct doveadm_server *s, bool removes, uint64_t *out_files);
 
 #endif

@@ -17,8 +17,7 @@
 
 #define LOG          "dovecot.index.log"
 #define LIST_LOG     "dovecot.list.index.log"
-#define ANY_FOLDER   WORK_FOLDER "stamp" /* it never exists */
-#define ASK_AGAIN_MS 600000u             /* after Dovecot has named no path */
+#define ASK_AGAIN_MS 600000u /* after Dovecot has named no path */
 
 enum { TOP_OF_MAIL, TOP_OF_INDEXES, TOPS };
 
@@ -48,25 +47,6 @@ enum status stamp_ask(struct buffer *text, const char *user, uint32_t folders, b
 
 /* ---- where the mail is ---- */
 
-/* Dovecot names no top. So it is asked for the path of a folder, which is cut off. dbox has its
- * folders one level down. */
-static char *ask_top(struct doveadm_server *s, const char *type, const char *prefix)
-{
-    static const char dbox[] = "/mailboxes";
-    char folder[SETTING_ITEM_MAX + sizeof(ANY_FOLDER)];
-    snprintf(folder, sizeof(folder), "%s" ANY_FOLDER, prefix);
-    const char *path = doveadm_server_run(s, WORDS("mailbox path", "-t", type, "--", folder))
-                           ? doveadm_server_value(s)
-                           : NULL;
-    const char *name = path != NULL && path[0] == '/' ? strstr(path, ANY_FOLDER) : NULL;
-    if (name == NULL) {
-        return NULL;
-    }
-    size_t n = (size_t)((const char *)memrchr(path, '/', (size_t)(name - path)) - path);
-    bool is_dbox = n > strlen(dbox) && memcmp(path + n - strlen(dbox), dbox, strlen(dbox)) == 0;
-    return strndup(path, is_dbox ? n - strlen(dbox) : n);
-}
-
 static bool has_inbox(struct doveadm_server *s, const char *top)
 {
     size_t n = strlen(top);
@@ -80,8 +60,8 @@ static void ask_tops(struct doveadm_server *s, const char *prefix, struct place 
 {
     free(p->tops[TOP_OF_MAIL].path);
     free(p->tops[TOP_OF_INDEXES].path);
-    char *mail = ask_top(s, "mailbox", prefix);
-    char *indexes = mail != NULL ? ask_top(s, "index", prefix) : NULL;
+    char *mail = doveadm_server_top(s, "mailbox", prefix);
+    char *indexes = mail != NULL ? doveadm_server_top(s, "index", prefix) : NULL;
     if (indexes != NULL && strcmp(mail, indexes) == 0) {
         free(indexes);
         indexes = NULL;

@@ -213,6 +213,11 @@ static void on_recorded(struct call *c)
     if (answer != NULL && answer->damaged_uid != 0) {
         say_damage(l, answer);
     }
+    /* The record takes no empty mailbox with another UIDVALIDITY from a copy. dsync may give that
+     * UIDVALIDITY to the home afterwards, and then the copy must report it again. */
+    if (c->status == STATUS_NOT_FOUND && l->user->state == USER_IDLE) {
+        feed_user_unload(l->user);
+    }
     batch_over(l, answer != NULL ? NULL : status_text(c->status));
     start_lanes(l->owner);
 }

@@ -139,6 +139,17 @@ enum status feed_user_get(struct feed_user *u, const struct uuid *guid, struct f
     return OK;
 }
 
+struct uuid feed_user_inbox(const struct feed_user *u)
+{
+    uint64_t hash = feed_name_hash("INBOX");
+    for (uint32_t i = 0; i < u->mailboxes_n; i++) {
+        if (u->mailboxes[i].present && u->mailboxes[i].name_hash == hash) {
+            return u->mailboxes[i].guid;
+        }
+    }
+    return (struct uuid){0};
+}
+
 void feed_user_unload(struct feed_user *u)
 {
     u->loaded = false;

@@ -68,6 +68,7 @@ struct feed_user {
     struct feed_mailbox *mailboxes;
     uint32_t mailboxes_n, mailboxes_capacity;
     bool loaded;
+    bool forgotten;  /* by the record; the next visit unloads the cursors */
     bool in_backlog; /* WAITING, behind the users with a known change (feed.h) */
     bool again;      /* became dirty while RUNNING */
     bool unassigned; /* no shard has it; this is logged once */
@@ -109,6 +110,7 @@ struct feed_user {
     struct ask_lease lease;
     bool leads;          /* the record follows this store, so the user is at home here */
     bool home_elsewhere; /* as the file of the homes says (mailhost/copy/homes.h) */
+    bool has_account;    /* mailhost/accounts.h tells the record if Dovecot has no such user */
     /* A digest of its mailboxes in the last sweep, and the one for which it was copied without a
      * report. 0: it has no mailbox. */
     uint64_t listed, listed_copied;
@@ -154,6 +156,8 @@ struct feed_mailbox *feed_user_find(struct feed_user *u, const struct uuid *guid
 /* Finds the mailbox, or adds it. FULL, NO_MEMORY. */
 enum status feed_user_get(struct feed_user *u, const struct uuid *guid,
                           struct feed_mailbox **out_m);
+/* Zero: the record has no INBOX of this store. */
+struct uuid feed_user_inbox(const struct feed_user *u);
 void feed_user_unload(struct feed_user *u);
 /* A digest of the names, subscriptions and numbers of the user's mailboxes. 0: they are not
  * loaded. */

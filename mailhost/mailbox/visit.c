@@ -479,7 +479,7 @@ bool visit_judge_losses(struct visit *v)
 
 /* Dovecot no longer knows the user, so the store has lost all of its mailboxes. That is an ordinary
  * deletion, unless the user database has lost everybody. The copy stays as it is in both cases,
- * because an unknown user has no runs. */
+ * because an unknown user has no runs. An absent account deletes nothing, and is no loss. */
 static void user_lost(struct visit *v)
 {
     v->unknown_user = true;
@@ -487,7 +487,8 @@ static void user_lost(struct visit *v)
     free(v->gone); /* of the first listing */
     v->gone = NULL;
     v->gone_n = 0;
-    if (find_gone(v) != OK || v->gone_n == 0) {
+    if ((v->user->has_account && !v->world->nobody_listed) || find_gone(v) != OK ||
+        v->gone_n == 0) {
         visit_over(v, VISIT_UNKNOWN_USER, "Dovecot has no such user");
         return;
     }
@@ -781,6 +782,10 @@ void visit_start(struct visit *v, struct visit_world *world, struct feed_user *u
     visit_ask_init(v);
     world->counters->visits++;
     v->step = VISIT_CURSORS;
+    if (user->forgotten) {
+        user->forgotten = false;
+        feed_user_unload(user);
+    }
     v->first = !user->loaded;
     if (user->loaded) {
         visit_advance(v);

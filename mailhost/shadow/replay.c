@@ -83,6 +83,7 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
     /* The old home has taken the user back. A look here must wait until its mail is copied. */
     bool lags = left && u->home.generation == loss->generation && n->outcome >= OUTCOME_MARKED &&
                 r->homes->times[TIMES_PARTNER].safe_ms < u->home.changed_ms;
+    bool has_new_owner = u != NULL && u->account.recorded == ACCOUNT_OPEN;
     struct replay_facts f = {.successor = next != NULL && next->size > 0,
                              .has_user = u != NULL,
                              .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags ||
@@ -90,6 +91,7 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
                              .lost_ms = loss != NULL ? loss->lost_ms : 0,
                              .safe_ms = loss != NULL ? loss->safe_ms : 0,
                              .left_ms = left ? u->home.changed_ms : 0,
+                             .former_ms = has_new_owner ? u->account.ended_ms : 0,
                              .now_ms = clock_wall_ms(&clock_system)};
     return replay_plan(x, n, &f);
 }

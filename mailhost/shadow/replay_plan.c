@@ -21,7 +21,7 @@ bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t pro
  * copy, and is behind. Mail that was taken over is older, however late its delivery is noted. */
 static bool may_be_lost(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
 {
-    return f->lost_ms != 0 && at_ms + REPLAY_CLOCKS_MS >= f->safe_ms &&
+    return f->lost_ms != 0 && at_ms >= f->former_ms && at_ms + REPLAY_CLOCKS_MS >= f->safe_ms &&
            (f->left_ms == 0 || (x->flags & SHADOW_TAKEN) != 0 ||
             at_ms + REPLAY_CLOCKS_MS < f->left_ms) &&
            x->since_ms <= f->lost_ms + (x->side == SIDE_OWN ? 0 : REPLAY_LATE_MS) &&

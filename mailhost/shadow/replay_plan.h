@@ -22,7 +22,8 @@ struct replay_facts {
     bool unsettled;   /* the mailboxes of this user may still gain old mail */
     uint64_t lost_ms; /* as in struct spool_user */
     uint64_t safe_ms;
-    uint64_t left_ms; /* since then, after that loss, another store is the home; 0: none is */
+    uint64_t left_ms;   /* since then, after that loss, another store is the home; 0: none is */
+    uint64_t former_ms; /* the name had another owner until then, and has one again; or 0 */
     uint64_t now_ms;
 };
 

@@ -2,7 +2,7 @@
 
 It arrives once, except for the doubles that the trait `handed_on_once` would refuse.
 The seed draws the traits, and the full size has all that work (lib/ordinary/traits.py).
-MQ_TRAITS="leaver -milter" switches some on or off.
+MQ_TRAITS="host_names -milter" switches some on or off.
 """
 import time
 

@@ -52,8 +52,12 @@ class Ledger:
         return self._clients.setdefault(user, Client(self, user))
 
     def forget(self, user):
-        """For an account that can no longer log in."""
-        del self._clients[user]
+        """For an account that can no longer log in. Returns its client."""
+        return self._clients.pop(user)
+
+    def admit(self, client):
+        """The account of this client can log in again, perhaps under another name."""
+        self._clients[client.user] = client
 
     def lost(self, at):
         """Returns (user, id) of accepted mail that no folder has unchanged, and no user deleted."""

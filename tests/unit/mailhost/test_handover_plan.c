@@ -77,8 +77,17 @@ static void the_next_home_needs_all_readable_mail_and_nothing_else(void)
     CHECK_EQ(match(all, all, (Mq__Mailbox){.held_messages = 1}), MATCH_DIFFERS);
 }
 
+static void an_absent_user_is_released_only_if_a_visit_still_finds_it_absent(void)
+{
+    CHECK_EQ(NEXT(HANDOVER_PREPARES, .absent = true), HANDOVER_DRAINS);
+    CHECK_EQ(NEXT(HANDOVER_LOOKS, .done = true, .absent = true, .changed = true), HANDOVER_COPIES);
+    CHECK_EQ(NEXT(HANDOVER_LOOKS, .done = true, .absent = true, .changed = true, .unserved = true),
+             HANDOVER_CLOSES);
+}
+
 CHECK_MAIN
 {
+    RUN(an_absent_user_is_released_only_if_a_visit_still_finds_it_absent);
     RUN(a_user_is_released_only_after_a_round_that_has_found_nothing);
     RUN(a_closed_user_is_served_again_only_by_the_record);
     RUN(more_users_move_at_a_time_while_their_pauses_stay_short);

@@ -25,6 +25,13 @@ enum status call_start(struct call *c, struct uplink *u, const ProtobufCMessage 
     return OK;
 }
 
+static void on_told(void *arg, struct home_user *u, bool forgot)
+{
+    (void)arg;
+    (void)u;
+    (void)forgot;
+}
+
 static void on_changed(void *arg, struct home_user *u)
 {
     (void)arg;
@@ -68,6 +75,7 @@ static enum status restart(struct uuid cluster_id)
     homes.uplink = &uplink;
     homes.problems = &problems;
     homes.changed = on_changed;
+    homes.told = on_told;
     config.cluster = cluster_id;
     return homes_open(&homes, &e);
 }
@@ -118,23 +126,23 @@ static void a_home_changes_only_for_a_higher_generation(void)
         uint64_t changed_ms;
         const char *then;
     } rows[] = {
-        {{"", 0, 0, false}, "b", 1, "", 10, "b 1"},
-        {{"b", 1, 10, false}, "b", 1, "s", 20, "b 1 closed moves"},
-        {{"b", 1, 10, false}, "b", 1, "third", 20, "b 1"},
-        {{"b", 1, 20, true}, "b", 1, "s", 20, "b 1 closed moves"}, /* after a restart */
-        {{"b", 1, 20, true}, "b", 2, "", 30, "b 2"},               /* the plan was taken back */
-        {{"b", 1, 20, true}, "s", 2, "", 30, "s 2"},
+        {{"", 0, 0, false, false}, "b", 1, "", 10, "b 1"},
+        {{"b", 1, 10, false, false}, "b", 1, "s", 20, "b 1 closed moves"},
+        {{"b", 1, 10, false, false}, "b", 1, "third", 20, "b 1"},
+        {{"b", 1, 20, true, false}, "b", 1, "s", 20, "b 1 closed moves"}, /* after a restart */
+        {{"b", 1, 20, true, false}, "b", 2, "", 30, "b 2"}, /* the plan was taken back */
+        {{"b", 1, 20, true, false}, "s", 2, "", 30, "s 2"},
         /* The record came from a backup. */
-        {{"s", 2, 30, false}, "b", 1, "", 10, "s 2 disputed"},
-        {{"b", 3, 50, false}, "b", 1, "", 10, "b 3"},
-        {{"b", 3, 50, false}, "b", 1, "s", 20, "b 3 disputed"},
-        {{"b", 1, 20, true}, "b", 1, "", 10, "b 1 closed disputed"},
-        {{"s", 2, 30, false}, "b", 1, "s", 60, "s 2 closed moves disputed"},
-        {{"s", 2, 60, true}, "s", 3, "", 70, "s 3"},
+        {{"s", 2, 30, false, false}, "b", 1, "", 10, "s 2 disputed"},
+        {{"b", 3, 50, false, false}, "b", 1, "", 10, "b 3"},
+        {{"b", 3, 50, false, false}, "b", 1, "s", 20, "b 3 disputed"},
+        {{"b", 1, 20, true, false}, "b", 1, "", 10, "b 1 closed disputed"},
+        {{"s", 2, 30, false, false}, "b", 1, "s", 60, "s 2 closed moves disputed"},
+        {{"s", 2, 60, true, false}, "s", 3, "", 70, "s 3"},
         /* The record has forgotten the user, and a first report has made a home. */
-        {{"s", 2, 30, false}, "b", 1, "", 60, "s 2 disputed"},
-        {{"s", 2, 30, false}, "b", 2, "", 60, "s 2 disputed"},
-        {{"b", 1, 10, false}, "", 5, "s", 60, "b 1 closed moves disputed"},
+        {{"s", 2, 30, false, false}, "b", 1, "", 60, "s 2 disputed"},
+        {{"s", 2, 30, false, false}, "b", 2, "", 60, "s 2 disputed"},
+        {{"b", 1, 10, false, false}, "", 5, "s", 60, "b 1 closed moves disputed"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
         char said[200];
@@ -159,8 +167,8 @@ static const char *plan_of(struct known_home known, Mq__Home row, enum move_stag
 
 static void a_store_that_may_have_released_a_user_opens_only_for_a_higher_generation(void)
 {
-    const struct known_home copy = {"b", 1, 10, false}, open = {"s", 1, 10, false},
-                            closed = {"s", 1, 20, true};
+    const struct known_home copy = {"b", 1, 10, false, false}, open = {"s", 1, 10, false, false},
+                            closed = {"s", 1, 20, true, false};
     CHECK_STR_EQ(plan_of(copy, row_of("b", 1, "s", 20), MOVE_WAITS), "open");
     CHECK_STR_EQ(plan_of(copy, row_of("b", 1, "s", 20), MOVE_RELEASED), "closed moves");
     CHECK_STR_EQ(plan_of(open, row_of("s", 1, "b", 20), MOVE_WAITS), "open leaves");

@@ -176,8 +176,19 @@ static void our_milter_becomes_the_last_one_of_each_service(void)
     CHECK(plans("non_smtpd_milters = $smtpd_milters, b\n", "", "non_smtpd_milters"));
 }
 
+static void mail_of_the_former_owner_of_a_name_is_not_replayed(void)
+{
+    struct shadow x = {.side = SIDE_OWN, .state = SHADOW_ENDED, .since_ms = FIRE_MS - 9000};
+    struct replay_facts f = {.has_user = true, .lost_ms = FIRE_MS, .former_ms = FIRE_MS - 5000};
+    struct note n = {.outcome = OUTCOME_STORED, .at_ms = f.former_ms};
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_LOOK);
+    n.at_ms--;
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
+}
+
 CHECK_MAIN
 {
+    RUN(mail_of_the_former_owner_of_a_name_is_not_replayed);
     RUN(require_accepts_with_two_shadows_or_when_it_may_be_alone);
     RUN(prefer_never_defers);
     RUN(a_shadow_stays_until_both_stores_are_safe);

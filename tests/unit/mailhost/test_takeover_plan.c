@@ -96,8 +96,20 @@ static void deleted_mail_in_an_old_image_makes_up_for_no_new_mail(void)
     CHECK(takeover_plan_lacks(4, 0, 4, 3));
 }
 
+static void a_user_whom_only_this_host_lacks_is_not_absent(void)
+{
+    CHECK(takeover_plan_absent(true, true, 0, 100));
+    CHECK(takeover_plan_absent(false, false, 100, 100));
+    CHECK(!takeover_plan_absent(false, false, 99, 100));
+    CHECK(!takeover_plan_absent(false, false, 0, 0));
+    CHECK(!takeover_plan_absent(false, true, 100, 100));
+    CHECK_EQ(takeover_plan(&(struct takeover_facts){.step = TAKEOVER_LISTS, .absent = true}),
+             TAKEOVER_CONFIRMS);
+}
+
 CHECK_MAIN
 {
+    RUN(a_user_whom_only_this_host_lacks_is_not_absent);
     RUN(deleted_mail_in_an_old_image_makes_up_for_no_new_mail);
     RUN(the_gate_closes_first_and_all_numbers_are_raised_before_the_confirmation);
     RUN(a_failure_or_another_order_ends_each_step_before_the_confirmation);

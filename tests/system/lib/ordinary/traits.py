@@ -8,6 +8,7 @@ WORKING = {
     "sql": "users and aliases are in SQLite, and Dovecot lists the users",
     "aliases": "one address leads to users of both sites and to a foreign host; a catch-all",
     "disabled_account": "an account with mail was disabled before Mailquorum came",
+    "leaver": "an account is disabled while Mailquorum runs",
     "plus_addressing": "Sieve files the mail for USER+lists into a folder",
     "quota": "Postfix asks Dovecot, and refuses the mail for a full mailbox",
     "vacation": "Sieve answers each sender",
@@ -23,7 +24,6 @@ WORKING = {
 }
 # These show a fault of the product. Each is off unless it is named. A fixed one moves up.
 FAILING = {
-    "leaver": "an account is disabled while Mailquorum runs: the failover never ends",
     "vacation_memory": "a sender writes again after a move: Sieve answers a second time",
     "guest_of_other_site": "the guest of the shared folder lives there: a UID names two messages",
     "unnamed_public_folder": "[copy] namespaces is at its default: the folder has no copy",
@@ -45,7 +45,7 @@ MASTER, MASTER_PASSWORD = "admin", "other"
 
 
 def draw(random: Random, switches: dict[str, bool], full: bool) -> set[str]:
-    """The test's switches count first, then MQ_TRAITS="leaver -milter", then the seed.
+    """The test's switches count first, then MQ_TRAITS="host_names -milter", then the seed.
 
     The full size has all traits that work.
     """

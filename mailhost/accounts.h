@@ -1,0 +1,67 @@
+/* Keeps the record's word on each account true, and follows it. A handle; one in each feed. It
+ * needs a cluster with FEATURE_LEVEL_ACCOUNTS.
+ *
+ *   a sweep, a visit or the record -> accounts_plan() -> the helper looks at the account
+ *   (mailhost/helper/account.h) -> the home tells the record what has changed
+ *
+ * One look runs at a time. After any failure the next sweep brings the user up again. */
+#ifndef MQ_MAILHOST_ACCOUNTS_H
+#define MQ_MAILHOST_ACCOUNTS_H
+
+#include "mailhost/copy/homes.h"
+#include "mailhost/dovecot/dsync.h"
+#include "mailhost/mailbox/visit.h"
+
+#define ACCOUNTS_TELLS    16u                 /* commands at the same time */
+#define ACCOUNTS_AGAIN_MS (24u * 3600 * 1000) /* the mail of a user may move to another directory */
+
+struct accounts_tell {
+    struct call call;
+    struct home_user *user;
+};
+
+struct accounts {
+    /* Set by the owner before; borrowed. All else is zero at first. */
+    struct homes *homes;
+    struct roster *roster;
+    const struct visit_world *world;
+    const uint32_t *sweep; /* the last one that has named all users; 0: none has */
+    /* Has all work on the user's mail ended? Dovecot would make a new INBOX for such work. */
+    bool (*is_clear)(struct accounts *a, const char *user);
+
+    bool is_on;  /* the owner may change these two at any time */
+    bool copies; /* false: only a user who is not open, or is doubted, gets a look */
+    struct list due;
+    struct dsync helper;
+    struct home_user *user; /* of the look under way; NULL: there is none */
+    uint64_t ended_ms;      /* as that look has it */
+    struct uuid inbox;
+    struct accounts_tell tells[ACCOUNTS_TELLS];
+};
+
+void accounts_start(struct accounts *a);
+/* Something may have changed for this user, who goes before the others. */
+void accounts_touch(struct accounts *a, struct home_user *u);
+void accounts_swept(struct accounts *a);
+/* To be called often. */
+void accounts_tick(struct accounts *a);
+/* The memory stays until the loop has run out. */
+void accounts_stop(struct accounts *a);
+
+struct accounts_facts {
+    bool at_home;
+    bool missing;   /* the last sweep did not name the user, or Dovecot has told a visit so */
+    bool reported;  /* a visit has found the mailboxes, and the INBOX is not replaced */
+    bool outdated;  /* the INBOX is another one than at the last look, or that look is old */
+    bool unsettled; /* an account of this name has ended, and this store may still have its mail */
+    bool wakes;     /* the user waits for a raise, and has no order */
+    bool looked;
+    enum account_state found, recorded;
+};
+enum accounts_work { ACCOUNTS_NOTHING, ACCOUNTS_LOOK_AT_FILES, ACCOUNTS_LOOK };
+
+/* Both are pure. */
+enum accounts_work accounts_plan(const struct accounts_facts *f);
+bool accounts_must_tell(const struct accounts_facts *f);
+
+#endif

@@ -1,0 +1,27 @@
+/* Accounts come and go. A worker of the helper (dsync_worker.h) looks what has become of one, and
+ * keeps its mail from the next person under its name. The functions block.
+ *
+ *   Dovecot knows the name       the helper notes where the mail is (account_note.h)
+ *   it no longer does            the account is absent. A disabled one looks like that for years
+ *   the mail has gone, too       the account has ended. Only the word of its home counts
+ *   the record says that         each copy moves to the kept mail (kept.h), and expires there
+ *   its INBOX has another name   the account was renamed, and takes its copy and kept mail along
+ *
+ * An absent account does not end while its disk is not mounted. It never ends if most other users
+ * have lost their directories since, because its copy may then be all that is left. Each step can
+ * be repeated after a crash. */
+#ifndef MQ_MAILHOST_HELPER_ACCOUNT_H
+#define MQ_MAILHOST_HELPER_ACCOUNT_H
+
+#include "mailhost/helper/doveadm_server.h"
+
+#define ACCOUNT_SAMPLE_MAX 64u /* other users, who show whether a disk has lost everything */
+
+/* DSYNC_ACCOUNT */
+bool account_look(struct doveadm_server *s, const struct dsync_order *o,
+                  struct account_answer *out);
+/* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX. After a failure
+ * the run copies all mail again. */
+void account_prepare(struct doveadm_server *s, const struct dsync_order *o);
+
+#endif

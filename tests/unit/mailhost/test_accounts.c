@@ -1,0 +1,46 @@
+/* When the helper looks at an account, and when the home tells the record. */
+#include "mailhost/accounts.h"
+
+#include "tests/lib/check.h"
+
+#define FACTS(...) (&(struct accounts_facts){__VA_ARGS__})
+#define ABSENT     .looked = true, .missing = true, .found = ACCOUNT_ABSENT
+
+static void an_open_account_gets_a_look_only_after_a_good_visit(void)
+{
+    CHECK_EQ(accounts_plan(FACTS(.at_home = true)), ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(.reported = true)), ACCOUNTS_LOOK);
+    CHECK_EQ(accounts_plan(FACTS(.reported = true, .looked = true)), ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(.reported = true, .looked = true, .outdated = true)),
+             ACCOUNTS_LOOK);
+    CHECK_EQ(accounts_plan(FACTS(.looked = true, .outdated = true)), ACCOUNTS_NOTHING);
+}
+
+static void only_the_home_watches_the_files_of_an_absent_account(void)
+{
+    CHECK_EQ(accounts_plan(FACTS(.looked = true, .missing = true)), ACCOUNTS_LOOK);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ABSENT)), ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ABSENT, .at_home = true)),
+             ACCOUNTS_LOOK_AT_FILES);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ENDED, .at_home = true)),
+             ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ENDED, .unsettled = true)),
+             ACCOUNTS_LOOK);
+}
+
+static void only_the_home_tells_and_no_end_becomes_an_absence_again(void)
+{
+    CHECK(accounts_must_tell(FACTS(ABSENT, .at_home = true)));
+    CHECK(!accounts_must_tell(FACTS(ABSENT)));
+    CHECK(!accounts_must_tell(FACTS(ABSENT, .at_home = true, .recorded = ACCOUNT_ENDED)));
+    CHECK(!accounts_must_tell(FACTS(.at_home = true, .recorded = ACCOUNT_ENDED)));
+    CHECK(accounts_must_tell(FACTS(.at_home = true, .looked = true, .recorded = ACCOUNT_ENDED)));
+    CHECK(accounts_must_tell(FACTS(.at_home = true, .looked = true, .wakes = true)));
+}
+
+CHECK_MAIN
+{
+    RUN(an_open_account_gets_a_look_only_after_a_good_visit);
+    RUN(only_the_home_watches_the_files_of_an_absent_account);
+    RUN(only_the_home_tells_and_no_end_becomes_an_absence_again);
+}
