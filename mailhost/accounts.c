@@ -122,7 +122,8 @@ static void look(struct accounts *a, struct home_user *u)
                                  .only_files = work == ACCOUNTS_LOOK_AT_FILES};
     bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes;
     if (f.unsettled && !f.at_home && !a->is_clear(a, u->name)) {
-        return; /* the end of that work, or the next sweep, brings the user up again */
+        list_push_back(&a->later, &u->account.due);
+        return;
     }
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {
@@ -136,6 +137,9 @@ static void look(struct accounts *a, struct home_user *u)
 void accounts_tick(struct accounts *a)
 {
     struct list *first;
+    while ((first = list_pop(&a->later)) != NULL) {
+        list_push_front(&a->due, first);
+    }
     while (a->is_on && *a->sweep != 0 && a->user == NULL && free_tell(a) != NULL &&
            (first = list_pop(&a->due)) != NULL) {
         struct home_user *u = container_of(first, struct home_user, account.due);
@@ -175,6 +179,7 @@ void accounts_swept(struct accounts *a)
 void accounts_start(struct accounts *a)
 {
     list_init(&a->due);
+    list_init(&a->later);
     a->helper.ended = on_looked;
     dsync_init(&a->helper, a->homes->loop, a->homes->config);
 }

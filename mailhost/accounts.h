@@ -31,7 +31,7 @@ struct accounts {
 
     bool is_on;  /* the owner may change these two at any time */
     bool copies; /* false: only a user who is not open, or is doubted, gets a look */
-    struct list due;
+    struct list due, later; /* later: due again at the next tick */
     struct dsync helper;
     struct home_user *user; /* of the look under way; NULL: there is none */
     uint64_t ended_ms;      /* as that look has it */

@@ -80,7 +80,7 @@ static bool is_clear(struct accounts *a, const char *user)
     if (u != NULL && is_idle) {
         feed_user_unload(u);
     }
-    return gate_clear(&f->gate, user) && is_idle;
+    return is_idle && !gate_has_run(&f->gate, user);
 }
 
 bool feed_copy_may_visit(const struct feed *f, const struct feed_user *u)

@@ -948,6 +948,21 @@ bool gate_clear(struct gate *g, const char *user)
     return clear;
 }
 
+bool gate_has_run(const struct gate *g, const char *user)
+{
+    if (!g->acceptor.open) {
+        return false;
+    }
+    list_each(n, &g->sessions)
+    {
+        const struct gate_session *s = container_of(n, struct gate_session, link);
+        if (s->state >= GATE_ASKS && strcmp(s->user, user) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void gate_hang_up(struct gate *g)
 {
     if (g->acceptor.open) {

@@ -87,6 +87,7 @@ enum status gate_start(struct gate *g, struct error *e);
 void gate_tick(struct gate *g);
 /* Ends all runs of this user. true: there is none left. */
 bool gate_clear(struct gate *g, const char *user);
+bool gate_has_run(const struct gate *g, const char *user);
 /* Ends all connections. */
 void gate_hang_up(struct gate *g);
 /* The memory stays until the loop has run out. */

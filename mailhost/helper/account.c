@@ -290,7 +290,10 @@ static void welcome(struct look *l)
     if (l->noted.state != NOTE_RETIRED) {
         return;
     }
-    (void)doveadm_server_run(l->dovecot, WORDS("sieve deactivate"));
+    if (doveadm_server_run(l->dovecot, WORDS("sieve list")) &&
+        memmem(l->dovecot->answer, l->dovecot->answer_n, "ACTIVE", strlen("ACTIVE")) != NULL) {
+        (void)doveadm_server_run(l->dovecot, WORDS("sieve deactivate")); /* it makes an INBOX */
+    }
     doveadm_server_disconnect(l->dovecot); /* Dovecot may have no such command */
     if (doveadm_server_field(l->dovecot, "uid") != NULL) {
         l->noted.state = NOTE_LIVES;

@@ -311,7 +311,7 @@ static void look_at_inbox(struct visit *v)
     bool copy = (!v->user->leads || v->user->home_elsewhere) &&
                 v->world->config->copies[COPY_PARTNER].store[0] != '\0';
     v->inbox_held = v->world->config->inbox_replaced == INBOX_REPLACED_HOLD && !copy &&
-                    visit_maybe_own(v->world, v->user, "INBOX") &&
+                    !v->user->forgotten && visit_maybe_own(v->world, v->user, "INBOX") &&
                     visit_inbox_replaced(v->user, v->boxes, v->boxes_n);
     v->user->inbox_replaced = v->inbox_held;
     if (v->inbox_held) {
