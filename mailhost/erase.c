@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "mailhost/configure.h"
 #include "mailhost/copy/homes.h"
+#include "mailhost/helper/account.h"
 #include "mailhost/helper/kept.h"
 
 #define RUN(s, ...) doveadm_server_run(s, WORDS(__VA_ARGS__))
@@ -103,6 +104,9 @@ static enum status erase(struct erase *x, struct feed_config *c, bool asks, stru
 {
     struct doveadm_server *s = &x->server;
     uint64_t kept;
+    char path[PATH_MAX];
+    struct uuid inbox;
+    bool has_mail = account_has_mail(s, path, &inbox);
     bool exists = RUN(s, "mailbox path", "INBOX");
     if (exists ? !doveadm_server_owns_name(s) : s->end != DSYNC_NO_USER) {
         return error_set(e, STATUS_IO, "nothing has changed: %s", s->why);
@@ -110,7 +114,7 @@ static enum status erase(struct erase *x, struct feed_config *c, bool asks, stru
     if (exists && (check_home(x, c, e) != OK || configure_read_names(c, e) != OK)) {
         return e->status;
     }
-    if ((exists && !list_folders(x, c)) || !kept_erase(s, false, &kept)) {
+    if ((exists && !list_folders(x, c)) || !kept_erase(s, &inbox, false, &kept)) {
         return error_set(e, STATUS_IO, "nothing has changed: %s", s->why);
     }
     if (exists) {
@@ -122,7 +126,7 @@ static enum status erase(struct erase *x, struct feed_config *c, bool asks, stru
             "remove their directory yourself.\n",
             s->user);
     }
-    printf("This removes the kept mail in %s/%s: %s.\n", c->kept_directory, s->user,
+    printf("This removes the kept mail of %s in %s: %s.\n", s->user, c->kept_directory,
            COUNT(kept, "file", "files"));
     if (asks && configure_ask("Remove this mail for good?", e) != OK) {
         return e->status;
@@ -130,11 +134,16 @@ static enum status erase(struct erase *x, struct feed_config *c, bool asks, stru
     if (asks && exists && check_home(x, c, e) != OK) { /* the question may have waited long */
         return e->status;
     }
-    if ((exists && !delete_folders(x, c)) || !kept_erase(s, true, &kept)) {
+    if ((exists && !delete_folders(x, c)) || !kept_erase(s, &inbox, true, &kept)) {
         return error_set(e, STATUS_IO, "not all mail was removed: %s", s->why);
     }
-    printf("The mail was removed.%s\n",
-           exists ? " Mail that the home still has may be copied again." : "");
+    if (exists) {
+        printf("The mail was removed. Mail that the home still has may be copied again.\n");
+    } else if (has_mail) {
+        printf("Only the kept mail was removed. The folders are still in %s.\n", path);
+    } else {
+        printf(kept > 0 ? "The kept mail was removed.\n" : "Nothing was found.\n");
+    }
     return OK;
 }
 

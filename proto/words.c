@@ -160,8 +160,8 @@ static const struct problem_row {
     {PROBLEM_INBOX_REPLACED, CAUSE_NONE,
      "the INBOX is gone or was replaced. Perhaps the mail store is not mounted. Nothing of this "
      "user is reported as deleted",
-     "mount the mail store. If its disk is lost: clusterctl repair STORE --plan. If the change "
-     "is intended, set [dovecot] inbox_replaced = delete for one start of the feed"},
+     "mount the mail store. If its disk is lost: clusterctl repair STORE --plan. For a new "
+     "person under this name, or mail that you have moved, see docs/messages.md first"},
     {PROBLEM_UNASSIGNED, CAUSE_NONE,
      "%u {user has|users have} no shard, so {its|their} mail is not recorded{:|; one is} %n",
      "clusterctl user assign %n SHARD"},

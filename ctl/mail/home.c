@@ -199,10 +199,10 @@ enum status run_home_show(struct ctl *c)
                          "any mail",
                    u.user, u.home);
     if (u.account != ACCOUNT_OPEN) {
-        screen_line(s, "Dovecot does not know this user. %s",
-                    u.account == ACCOUNT_ABSENT
-                        ? "The mail and its copy stay, and the user may return"
-                        : "The mail has gone at the home, so the copy goes to the kept mail");
+        screen_line(s, u.account == ACCOUNT_ABSENT
+                           ? "the account is absent: Dovecot does not know the name. Its copy stays"
+                           : "the account has ended or was renamed: its name and its mail have "
+                             "gone at the home");
     }
     if (u.repair != 0) {
         screen_line(s, "%s %s is under way for this user%s%s", u.undeletes ? "an" : "a",
@@ -250,19 +250,22 @@ enum status homes_each(struct ctl *c, const char *store, each_home *each, void *
 
 static enum status show_home(void *arg, const Mq__Home *h, const Mq__LayoutShard *shard)
 {
-    screen_row(arg, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "user", json_text(h->user), "home",
-                              json_text(h->store), "next", json_text(h->next), "generation",
+    screen_row(arg, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:s}", "user", json_text(h->user),
+                              "home", json_text(h->store), "next", json_text(h->next), "generation",
                               json_count(h->generation), "since", json_time(h->since_ms), "shard",
-                              json_text(shard->name)));
+                              json_text(shard->name), "account", words_account(h->account)));
     return OK;
 }
 
 enum status run_home_list(struct ctl *c)
 {
-    static const struct column columns[] = {
-        {"USER", "user", AS_IS},   {"HOME", "home", OR_DASH},
-        {"NEXT", "next", OR_DASH}, {"GENERATION", "generation", AS_IS},
-        {"SHARD", "shard", AS_IS}, {0}};
+    static const struct column columns[] = {{"USER", "user", AS_IS},
+                                            {"HOME", "home", OR_DASH},
+                                            {"NEXT", "next", OR_DASH},
+                                            {"GENERATION", "generation", AS_IS},
+                                            {"SHARD", "shard", AS_IS},
+                                            {"ACCOUNT", "account", AS_IS},
+                                            {0}};
     struct screen *s = ctl_screen(c, "homes");
     screen_table(s, "homes", columns);
     enum status status = homes_each(c, c->arguments.options.store, show_home, s);

@@ -18,6 +18,7 @@
 #include "ctl/mail/store.h"
 #include "proto/home_move.h"
 #include "proto/mail_sums.h"
+#include "proto/words.h"
 
 #define LEGS_MAX    64u
 #define USERS_SHOWN 20u   /* above this, a plan lists only those who leave mail behind */
@@ -58,7 +59,7 @@ struct move {
     struct leg *leg;     /* at hand */
     struct buffer named; /* of struct named; empty: the users of whole stores are meant */
     json_t *rows;
-    uint64_t users, stay, lacks;
+    uint64_t users, absent, stay, lacks;
     uint64_t guests;        /* those of the users who belong to another site than their home has */
     bool few;               /* the plan shows each user */
     bool old;               /* some count is not known now */
@@ -124,6 +125,22 @@ static enum status add_way_back(struct move *m, const char *store)
     return s == OK ? add_leg(m, store, store) : s;
 }
 
+static enum status note_user(void *found, const struct subject *u, const Mq__LayoutShard *shard)
+{
+    (void)u;
+    (void)shard;
+    *(bool *)found = true;
+    return OK;
+}
+
+/* The sums of a store leave out absent users, who move, too. */
+static enum status add_leg_with_users(struct move *m, const struct store_sum *x, const char *to)
+{
+    bool found = x->homes > 0;
+    enum status s = found ? OK : home_look_each(m->c, x->store, false, note_user, &found);
+    return s == OK && found ? add_leg(m, x->store, to) : s;
+}
+
 /* A store often has the name of its site. With --to, that name means the store. */
 static enum status add_stores(struct move *m, const char *name)
 {
@@ -135,11 +152,7 @@ static enum status add_stores(struct move *m, const char *name)
         if (strcmp(x->site, name) != 0 || (is_store && to != NULL)) {
             continue;
         }
-        if (m->kind == FAILBACK) {
-            s = add_way_back(m, x->store);
-        } else if (x->homes > 0) {
-            s = add_leg(m, x->store, to);
-        }
+        s = m->kind == FAILBACK ? add_way_back(m, x->store) : add_leg_with_users(m, x, to);
         m->is_site = true;
     }
     return s == OK && !m->is_site && is_store && m->kind != FAILBACK ? add_leg(m, name, to) : s;
@@ -160,7 +173,10 @@ static void show_user(struct move *m, const struct subject *u, const struct hold
                                              "home", json_text(u->home), "messages_missing",
                                              json_count_or_null(!old || lacks > 0, lacks),
                                              "messages_diverged", json_count(x->diverged)));
-    if (m->few || (m->kind == FAILOVER && lacks + x->diverged > 0)) {
+    if (m->few && u->account != ACCOUNT_OPEN) {
+        screen_line(m->plan->s, "  %s: home %s. The account is %s, and its mail is not counted",
+                    u->user, u->home, words_account(u->account));
+    } else if (m->few || (m->kind == FAILOVER && lacks + x->diverged > 0)) {
         screen_line(m->plan->s,
                     "  %s: home %s. %s lacks %s of %" PRIu64 " messages and %" PRIu64 " of %" PRIu64
                     " mailboxes, and %s",
@@ -186,6 +202,7 @@ static enum status plan_user(void *arg, const struct subject *u, const Mq__Layou
     l->users++;
     m->users++;
     m->guests += feed_of(m, u->home) != NULL && strcmp(feed_of(m, u->home)->site, u->site) != 0;
+    m->absent += u->account != ACCOUNT_OPEN;
     m->stay += strcmp(u->home, l->to) == 0;
     m->lacks += u->messages - x.messages;
     m->old = m->old || old;
@@ -387,6 +404,10 @@ static void describe(struct move *m, struct screen *s)
     screen_set(s, "to", json_text_or_null(m->legs_n > 0 ? new_home(m) : NULL));
     screen_set(s, "messages_missing", json_count_or_null(!m->old || m->lacks > 0, m->lacks));
     m->plan->needless = m->users == 0;
+    if (m->absent > 0) {
+        screen_line(s, "%s absent or ended, and so in no count of status",
+                    COUNT(m->absent, "of these accounts is", "of these accounts are"));
+    }
     if (m->kind == FAILOVER && m->named.size == 0 && m->ages.feeds->status != NULL) {
         advise_queues(m, s);
     }

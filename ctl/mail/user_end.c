@@ -12,6 +12,7 @@
 #include "ctl/client/burst.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/user.h"
+#include "proto/states.h"
 
 #define PLAN_LINES 20u
 #define USERS_MAX  100000u
@@ -69,8 +70,12 @@ static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
     uint64_t messages = found ? result->holdings[0]->messages : 0;
     r->mailboxes += found ? result->holdings[0]->mailboxes : 0;
     r->messages += messages;
+    const Mq__Home *home = found ? result->holdings[0]->home : NULL;
+    bool is_absent = home != NULL && home->account == ACCOUNT_ABSENT;
     mq__query_result__free_unpacked(result, NULL);
-    if (i < PLAN_LINES) {
+    if (i < PLAN_LINES && is_absent) {
+        screen_line(r->plan->s, "  %s: absent, and its mail is not counted", user);
+    } else if (i < PLAN_LINES) {
         screen_line(r->plan->s, "  %s: %s", user, COUNT(messages, "message", "messages"));
     }
     plan_add_text(r->plan, user);

@@ -254,8 +254,22 @@ static void take_place(const struct look *l, int ended, unsigned i)
     }
 }
 
+/* A run that comes before the directory has moved at the home makes an empty INBOX. */
+static bool has_no_message(const struct look *l)
+{
+    struct doveadm_server *s = l->dovecot;
+    if (uuid_zero(&l->now.inbox)) {
+        return true;
+    }
+    bool is_empty = doveadm_server_list(s, "messages", l->prefix);
+    for (const char *n; is_empty && doveadm_server_value(s) != NULL;) { /* the name */
+        is_empty = (n = doveadm_server_value(s)) != NULL && strcmp(n, "0") == 0;
+    }
+    return is_empty;
+}
+
 /* Takes what this account has left under its former name. It takes the copy only if the new name
- * has no INBOX, and the mail last, so that no client finds it without its indexes. */
+ * has no message, and the mail last, so that no client finds it without its indexes. */
 static void follow_rename(struct look *l, const struct uuid *inbox)
 {
     char name[USER_NAME_MAX + 1];
@@ -271,7 +285,8 @@ static void follow_rename(struct look *l, const struct uuid *inbox)
     }
     (void)renameat2(lives ? l->top : ended, lives ? name : ENDED_KEPT, l->top, l->dovecot->user,
                     RENAME_NOREPLACE);
-    if (uuid_zero(&l->now.inbox) && account_note_ask_places(l->dovecot, l->prefix, &l->now) &&
+    if (!uuid_equal(&l->now.inbox, inbox) && has_no_message(l) &&
+        account_note_ask_places(l->dovecot, l->prefix, &l->now) &&
         has_same_shape(&former, &l->now)) {
         for (unsigned i = former.places_n; i-- > 0;) {
             if (!lives ||
@@ -379,6 +394,17 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     return done;
 }
 
+bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox)
+{
+    static struct look l;
+    look_open(&l, s, &(struct dsync_order){0});
+    account_note_read(l.notes, s->user, &l.noted);
+    look_close(&l);
+    memcpy(out_path, l.noted.places[0], PATH_MAX);
+    *out_inbox = l.noted.inbox;
+    return l.noted.state == NOTE_LIVES && access(l.noted.sign, F_OK) == 0;
+}
+
 /* Most runs have no work here, and do not wait for the lock. */
 void account_prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
@@ -390,9 +416,7 @@ void account_prepare(struct doveadm_server *s, const struct dsync_order *o)
         flock(l.notes, LOCK_EX) == 0 && account_note_ask_inbox(s, &l.now)) {
         account_note_read(l.notes, s->user, &l.noted);
         welcome(&l);
-        if (uuid_zero(&l.now.inbox)) {
-            follow_rename(&l, &o->mailbox.source);
-        }
+        follow_rename(&l, &o->mailbox.source);
     }
     look_close(&l);
 }

@@ -13,6 +13,8 @@
 #ifndef MQ_MAILHOST_HELPER_ACCOUNT_H
 #define MQ_MAILHOST_HELPER_ACCOUNT_H
 
+#include <limits.h>
+
 #include "mailhost/helper/doveadm_server.h"
 
 #define ACCOUNT_SAMPLE_MAX 64u /* other users, who show whether a disk has lost everything */
@@ -23,5 +25,7 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o,
 /* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX. After a failure
  * the run copies all mail again. */
 void account_prepare(struct doveadm_server *s, const struct dsync_order *o);
+/* For `mailfeed erase`: is the noted mail of s->user still there? The results may be empty. */
+bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox);
 
 #endif

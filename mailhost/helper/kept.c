@@ -370,16 +370,44 @@ void kept_expire(struct doveadm_server *s)
 
 /* ---- erasing ---- */
 
-bool kept_erase(struct doveadm_server *s, bool removes, uint64_t *out_files)
+/* A renamed account may have left a copy under a former name. */
+static bool erase_former(int top, const char *user, const char *inbox, bool removes,
+                         uint64_t *files)
 {
+    char path[PATH_MAX];
+    bool erased = true;
+    DIR *all = open_directory(top, KEPT_ENDED);
+    for (const char *name; erased && (name = next_name(all)) != NULL;) {
+        snprintf(path, sizeof(path), "%s/%s", name, inbox);
+        erased = strcmp(name, user) == 0 || erase_tree(dirfd(all), path, 0, removes, files);
+    }
+    if (all != NULL) {
+        closedir(all);
+    }
+    return erased;
+}
+
+bool kept_erase(struct doveadm_server *s, const struct uuid *inbox, bool removes,
+                uint64_t *out_files)
+{
+    char ended[PATH_MAX], guid[UUID_TEXT_SIZE];
     int top = kept_open(s);
-    char ended[PATH_MAX];
     snprintf(ended, sizeof(ended), KEPT_ENDED "/%s", s->user);
+    uuid_format(inbox, guid);
     *out_files = 0;
-    bool erased =
-        (top >= 0 && kept_takes_user(s->user) && erase_tree(top, ended, 0, removes, out_files) &&
-         erase_tree(top, s->user, 0, removes, out_files) && fsync(top) == 0) ||
-        failed(s, "erase the kept mail");
+    bool erased = top >= 0 && kept_takes_user(s->user) &&
+                  (uuid_zero(inbox) || erase_former(top, s->user, guid, removes, out_files));
+    DIR *own = erased ? open_directory(top, ended) : NULL;
+    for (const char *id; erased && (id = next_name(own)) != NULL;) {
+        erased = strspn(id, "0") == strlen(id) || strcmp(id, guid) == 0 ||
+                 erase_former(top, s->user, id, removes, out_files);
+    }
+    if (own != NULL) {
+        closedir(own);
+    }
+    erased = (erased && erase_tree(top, ended, 0, removes, out_files) &&
+              erase_tree(top, s->user, 0, removes, out_files) && fsync(top) == 0) ||
+             failed(s, "erase the kept mail");
     close(top);
     return erased;
 }

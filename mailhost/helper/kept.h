@@ -55,8 +55,9 @@ bool kept_name(const struct doveadm_server *s, const struct uuid *mailbox,
 /* Removes what is older than [copy] retention, also of users who no longer exist. Dovecot then
  * frees the room that these users' deletions still take in an mdbox. */
 void kept_expire(struct doveadm_server *s);
-/* For `mailfeed erase`: counts the files of s->user and of ended accounts with this name. With
- * `removes` it removes them. No order of the feed leads here. */
-bool kept_erase(struct doveadm_server *s, bool removes, uint64_t *out_files);
+/* For `mailfeed erase`: counts the files of s->user and of ended accounts with this name or this
+ * INBOX. With `removes` it removes them. No order of the feed leads here. */
+bool kept_erase(struct doveadm_server *s, const struct uuid *inbox, bool removes,
+                uint64_t *out_files);
 
 #endif

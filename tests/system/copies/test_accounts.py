@@ -146,3 +146,19 @@ def test_the_copy_of_an_ended_account_is_kept_and_expires(sites, beijing, shangh
     remove(sites, *USERS[4:])
     cluster.change("user remove 'user[45]@*'", confirm="'user[45]@*'")
     eventually(lambda: [row["user"] for row in cluster.ask("user list")["users"]], USERS[:4])
+
+
+@pytest.mark.seconds(30)
+def test_a_renamed_account_keeps_its_copy_although_its_name_comes_first(sites, beijing, shanghai,
+                                                                        cluster, ledger):
+    new = "married@beijing.test"
+    start(sites, ledger)
+    copy = (shanghai.dovecot.home(LEFT) / "Maildir").stat().st_ino
+    remove(sites, LEFT)
+    add(sites, new)
+    assert ledger.client(new).reads(at=shanghai) == []  # that makes an INBOX there
+    beijing.dovecot.replace_home(new, beijing.dovecot.home(LEFT))
+    sites.wait_until_equal(new)
+    wait_until(sites, LEFT, "ended")
+    eventually(cluster.says_all_mail_is_twice)
+    assert (shanghai.dovecot.home(new) / "Maildir").stat().st_ino == copy

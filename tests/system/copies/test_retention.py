@@ -190,17 +190,16 @@ def test_undelete_leaves_out_a_user_whose_inbox_was_replaced(sites, beijing, clu
 
 @pytest.mark.seconds(30)
 @pytest.mark.parametrize("in_inbox", [0, 1])
-def test_undelete_of_a_store_leaves_out_a_removed_user(sites, beijing, cluster, in_inbox):
+def test_undelete_of_a_store_leaves_out_a_user_whose_inbox_was_deleted(sites, beijing, cluster, in_inbox):
     def recorded():
         return [row["messages"] for row in cluster.ask(f"mailbox list {ANNA}")["mailboxes"]]
 
     home = beijing.dovecot
+    beijing.feed.settings["dovecot.inbox_replaced"] = "delete"
     start_with_mail_in_a_folder(sites, in_inbox)
-    home.remove_user(ANNA)
+    home.replace_home(ANNA, home.make_directory(home.dir / "new"))
     eventually(lambda: not any(recorded()))
 
-    home.replace_home(ANNA, home.make_directory(home.dir / "new"))
-    home.add_user(ANNA)
     home.deliver(ANNA)
     eventually(lambda: any(recorded()))
     assert cluster.ask("undelete beijing --since 1h --plan")["left_out"] == [ANNA]
