@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/log_line.h"
 #include "mailhost/cluster/user_record.h"
 
@@ -18,13 +19,14 @@ bool accounts_must_tell(const struct accounts_facts *f)
 enum accounts_work accounts_plan(const struct accounts_facts *f)
 {
     bool was_missing = f->looked && f->found != ACCOUNT_OPEN;
-    if (f->unsettled || accounts_must_tell(f) || f->missing != was_missing) {
+    if (f->unsettled || accounts_must_tell(f) || f->missing != was_missing ||
+        f->found == ACCOUNT_ENDED) {
         return ACCOUNTS_LOOK;
     }
     if (!f->missing) {
         return f->reported && (!f->looked || f->outdated) ? ACCOUNTS_LOOK : ACCOUNTS_NOTHING;
     }
-    return f->at_home && f->recorded == ACCOUNT_ABSENT ? ACCOUNTS_LOOK_AT_FILES : ACCOUNTS_NOTHING;
+    return f->recorded == ACCOUNT_ABSENT ? ACCOUNTS_LOOK_AT_FILES : ACCOUNTS_NOTHING;
 }
 
 static struct accounts_facts facts_of(const struct accounts *a, const struct home_user *u)
@@ -100,6 +102,8 @@ static void on_looked(struct dsync *d)
         return;
     }
     memcpy(&answer, d->state.data, sizeof(answer));
+    u->account.found_ms = u->account.found == answer.state ? u->account.found_ms : uv_now(d->loop);
+    u->account.has_mail = answer.has_mail != 0;
     u->account.found = (enum account_state)answer.state;
     u->account.absent_ms = answer.absent_ms;
     u->account.settled_ms = a->ended_ms;
@@ -113,12 +117,24 @@ static void on_looked(struct dsync *d)
     accounts_tick(a);
 }
 
+/* Only while its home is lost does an administrator remove the mail of an account at the copy. */
+static bool home_lives(const struct accounts *a, const struct home_user *u)
+{
+    if (list_linked(&u->move)) {
+        return !u->fails_over;
+    }
+    return u->account.found == ACCOUNT_ENDED &&
+           uv_now(a->homes->loop) >= u->account.found_ms + ACCOUNTS_COPY_MS &&
+           problem_find(a->homes->problems, PROBLEM_COPY_FEED, "") == NULL;
+}
+
 static void look(struct accounts *a, struct home_user *u)
 {
     struct accounts_facts f = facts_of(a, u);
     enum accounts_work work = accounts_plan(&f);
     struct account_question q = {.ended_ms = u->account.ended_ms,
                                  .at_home = f.at_home,
+                                 .home_lives = !f.at_home && home_lives(a, u),
                                  .only_files = work == ACCOUNTS_LOOK_AT_FILES};
     bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes;
     if (f.unsettled && !f.at_home && !a->is_clear(a, u->name)) {
@@ -171,8 +187,26 @@ static void add_user(void *arg, struct home_user *u)
     }
 }
 
+/* Public folders are copied as mail of one user. Dovecot goes on serving them without that user. */
+static void say_public_owners(struct accounts *a)
+{
+    const struct setting_list *all = &a->homes->config->copy_namespaces;
+    for (unsigned i = 0; i < all->n; i++) {
+        const char *owner = strchr(all->items[i], '=');
+        const struct home_user *u = owner != NULL ? homes_find(a->homes, owner + 1) : NULL;
+        if (u == NULL || u->account.recorded == ACCOUNT_OPEN) {
+            problem_clear(a->homes->problems, PROBLEM_NAMESPACE, all->items[i]);
+        } else {
+            problem_raise(a->homes->problems, PROBLEM_NAMESPACE, all->items[i],
+                          clock_wall_ms(&clock_system),
+                          &(struct problem_facts){.cause = CAUSE_UNSET, .names = {u->name}});
+        }
+    }
+}
+
 void accounts_swept(struct accounts *a)
 {
+    say_public_owners(a);
     homes_each(a->homes, add_user, a);
 }
 

@@ -12,7 +12,8 @@
 #include "mailhost/dovecot/dsync.h"
 #include "mailhost/mailbox/visit.h"
 
-#define ACCOUNTS_TELLS    16u                 /* commands at the same time */
+#define ACCOUNTS_TELLS    16u    /* commands at the same time */
+#define ACCOUNTS_COPY_MS  60000u /* a copy that has gone so long before a fire was only lost */
 #define ACCOUNTS_AGAIN_MS (24u * 3600 * 1000) /* the mail of a user may move to another directory */
 
 struct accounts_tell {
@@ -29,8 +30,8 @@ struct accounts {
     /* Has all work on the user's mail ended? Dovecot would make a new INBOX for such work. */
     bool (*is_clear)(struct accounts *a, const char *user);
 
-    bool is_on;  /* the owner may change these two at any time */
-    bool copies; /* false: only a user who is not open, or is doubted, gets a look */
+    bool is_on;             /* the owner may change these two at any time */
+    bool copies;            /* false: only a user who is not open, or is doubted, gets a look */
     struct list due, later; /* later: due again at the next tick */
     struct dsync helper;
     struct home_user *user; /* of the look under way; NULL: there is none */

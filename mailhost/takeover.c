@@ -69,6 +69,18 @@ static bool is_absent(const struct takeover_user *u)
                                 user->automatic ? t->homes->place.lag_before_ms : 0);
 }
 
+static bool is_switchover(const struct takeover_user *u)
+{
+    return !u->user->fails_over && strcmp(u->user->home.store, u->takeover->config->store) != 0;
+}
+
+/* An absent user stays where its mail is. */
+static bool declines(const struct takeover_user *u)
+{
+    return u->facts.absent && is_switchover(u) && u->user->account.recorded != ACCOUNT_ENDED &&
+           !u->user->account.has_mail;
+}
+
 static void on_listed(struct child *c)
 {
     struct takeover_user *u = c->arg;
@@ -222,6 +234,7 @@ static enum status confirm(struct takeover_user *u)
     m.store = (char *)u->takeover->config->store;
     m.generation = u->generation;
     m.account = u->facts.absent ? &account : NULL;
+    m.word = declines(u) ? HOME_TELLS : HOME_CONFIRMS;
     m.known_generation = known < UINT32_MAX ? (uint32_t)known : UINT32_MAX;
     u->confirm = (struct call){.done = on_confirmed, .arg = u};
     return user_record_confirm(&u->confirm, u->takeover->uplink, &m);
@@ -288,7 +301,8 @@ static void over(struct takeover_user *u, enum takeover_step end, enum status st
 {
     struct takeover *t = u->takeover;
     if (end == TAKEOVER_TAKEN) {
-        log_info("event=home.taken user=%s mailboxes=%u", u->user->name, u->facts.listed);
+        log_info("event=home.%s user=%s mailboxes=%u", declines(u) ? "declined" : "taken",
+                 u->user->name, u->facts.listed);
         if (u->user->move_generation == u->generation) { /* else there is a later order */
             homes_moved(t->homes, u->user);
         }
@@ -432,6 +446,12 @@ static void begin_users(struct takeover *t)
         if (user->not_before_ms <= uv_now(t->loop) && slot_of(t, user) == NULL) {
             u->user = user;
             u->generation = user->move_generation;
+            bool looks = is_switchover(u) && user->account.recorded != ACCOUNT_OPEN;
+            u->look_ms = looks ? uv_now(t->loop) : 0;
+            if (looks) {
+                user->account.is_doubted = true;
+                accounts_touch(t->accounts, user);
+            }
             advance(u, OK);
         }
     }
@@ -485,6 +505,7 @@ void takeover_tick(struct takeover *t)
             advance(u, t->homes->file.failed);
         } else if (gate_clear(t->gate, u->user->name) && has_noted_loss(u) && synced &&
                    homes_settled(u->user, u->user->account.ended_ms) &&
+                   u->user->account.looked_ms >= u->look_ms &&
                    routes_in_force(t->routes, u->user)) {
             advance(u, OK);
         }

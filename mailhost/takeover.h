@@ -50,6 +50,7 @@ struct takeover_user {
     struct takeover_facts facts;
     enum status status;   /* of the step */
     uint64_t complete_ms; /* of the old home, before the record was read */
+    uint64_t look_ms;     /* CLOSES waits for a look at the account from then on; or 0 */
     bool unknown;         /* Dovecot has no such user */
     bool lacks;           /* this store lacks some mail of the old home */
     uint32_t uidvalidity; /* new folders must get a higher one */

@@ -13,7 +13,8 @@
  * The user waits, and `status` says so. The first mailbox in this store ends that. In an automatic
  * failover a user also waits if the copy was too far behind.
  *
- * An absent account goes from LISTS to CONFIRMS. All steps are repeated when it returns. */
+ * An absent account goes from LISTS to CONFIRMS. All steps are repeated when it returns. In a
+ * switchover it stays with its home, unless this store has its copy. */
 #ifndef MQ_MAILHOST_TAKEOVER_PLAN_H
 #define MQ_MAILHOST_TAKEOVER_PLAN_H
 

@@ -265,6 +265,9 @@ static const struct problem_row {
      "the folders of this namespace are not recorded, because Dovecot does not list them (list = "
      "no)",
      "set list = children for this namespace, and reload Dovecot"},
+    {PROBLEM_NAMESPACE, CAUSE_UNSET,
+     "these public folders are not copied, because Dovecot no longer knows their user %n",
+     "put this user back into the user database; it needs no password"},
     {PROBLEM_DOVECOT, CAUSE_NONE,
      "Dovecot on %n does not answer, so changes of its mailboxes are not recorded",
      "start Dovecot on %n (systemctl start dovecot). Its log says why it ended"},

@@ -20,7 +20,8 @@
  *            other order ends it
  *   tell     the home says what has become of the account. The record forgets the mailboxes of an
  *            absent user, and does not count that user. Such a user moves without a raise, which
- *            then follows at the return: the home is its own next home for that
+ *            then follows at the return: the home is its own next home for that. The next home of
+ *            a switchover tells only that it has no copy, which ends the order
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
@@ -498,6 +499,14 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
         if (store != 0) {
             claim(a, user, &owner, store, c);
         }
+        return OK;
+    }
+    if (c->word == HOME_TELLS && c->account != NULL && store != 0 && store == owner.home.next &&
+        store != owner.home.store && owner.home.stage == MOVE_RELEASED &&
+        c->generation == owner.home.generation + 1) {
+        Mq__HomeSet stays = MQ__HOME_SET__INIT;
+        stays.planned = true;
+        order(a, user, &owner, owner.home.store, &stays);
         return OK;
     }
     if (c->word != HOME_CONFIRMS) {

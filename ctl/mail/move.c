@@ -59,7 +59,7 @@ struct move {
     struct leg *leg;     /* at hand */
     struct buffer named; /* of struct named; empty: the users of whole stores are meant */
     json_t *rows;
-    uint64_t users, absent, stay, lacks;
+    uint64_t users, absent, uncopied, stay, lacks;
     uint64_t guests;        /* those of the users who belong to another site than their home has */
     bool few;               /* the plan shows each user */
     bool old;               /* some count is not known now */
@@ -509,7 +509,10 @@ static enum status submit(struct move *m)
 
 static void count(struct move *m, const struct subject *u, const char *to)
 {
-    m->left += strcmp(u->home, to) != 0;
+    bool is_left = strcmp(u->home, to) != 0;
+    bool lacks_copy = is_left && u->account == ACCOUNT_ABSENT && u->next[0] == '\0';
+    m->left += is_left && !lacks_copy;
+    m->uncopied += lacks_copy;
     m->ordered += strcmp(u->next, to) == 0;
 }
 
@@ -528,7 +531,7 @@ static enum status look(struct move *m)
     size_t n;
     const struct named *named = named_users(m, &n);
     struct subject u;
-    m->left = m->ordered = 0;
+    m->left = m->ordered = m->uncopied = 0;
     m->c->deadline_at_ms = caller_now_ms() + STALL_MS;
     for (size_t i = 0; i < n; i++) {
         if (home_look(m->c, named[i].user, &u) != OK) {
@@ -602,8 +605,13 @@ static void advise(const struct move *m, const struct leg *l, struct screen *s)
 static void conclude(const struct move *m, uint64_t took_ms, struct screen *s)
 {
     char span[SPAN_TEXT_SIZE];
+    uint64_t all = m->users - m->stay, moved = all > m->uncopied ? all - m->uncopied : 0;
     buffer_clear(&s->lines); /* they were true before the move */
     screen_set(s, "users_left", json_count(m->left));
+    if (m->uncopied > 0) {
+        screen_line(s, "%s no copy at the other store, and did not move. See clusterctl home list",
+                    COUNT(m->uncopied, "absent account has", "absent accounts have"));
+    }
     if (m->left > 0) {
         s->severity = SEVERITY_YELLOW;
         s->code = m->ordered > 0 ? EXIT_TIMED_OUT : EXIT_DEGRADED;
@@ -615,7 +623,7 @@ static void conclude(const struct move *m, uint64_t took_ms, struct screen *s)
         return;
     }
     screen_summary(s, "DONE  %s has become the home of %s, in %s", new_home(m),
-                   COUNT(m->users - m->stay, "user", "users"), span_format(took_ms, span));
+                   COUNT(moved, "user", "users"), span_format(took_ms, span));
     for (const struct leg *l = m->legs; l < m->legs + m->legs_n; l++) {
         if (l->users > 0 && is_move(l)) {
             advise(m, l, s);

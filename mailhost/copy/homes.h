@@ -70,6 +70,8 @@ struct home_user {
         uint32_t absences;
         enum account_state found; /* by the last look of the helper, as absent_ms */
         uint64_t absent_ms;
+        bool has_mail;
+        uint64_t found_ms;   /* since when the looks find that */
         uint64_t looked_ms;  /* 0: there was no look */
         uint64_t settled_ms; /* ended_ms at that look */
         struct uuid inbox;   /* as the roster had it then */

@@ -48,6 +48,12 @@ static void look_close(struct look *l)
     close(l->top);
 }
 
+static bool cannot_note(const struct look *l)
+{
+    return doveadm_server_fail(l->dovecot, DSYNC_FAILED, "cannot write a note in %s: %s",
+                               l->dovecot->config->kept_directory, strerror(errno));
+}
+
 static bool dovecot_may_know(struct doveadm_server *s, const char *user)
 {
     const char *own = s->user;
@@ -171,9 +177,7 @@ static bool follow_end(struct look *l, const struct account_question *q)
     bool retired = places || l->noted.state == NOTE_RETIRED;
     l->noted = (struct account_note){.state = retired ? NOTE_RETIRED : NOTE_LIVES,
                                      .since_ms = q->ended_ms};
-    return (account_note_write(l->notes, l->dovecot->user, &l->noted) ||
-            doveadm_server_fail(l->dovecot, DSYNC_FAILED, "cannot write a note in %s: %s",
-                                l->dovecot->config->kept_directory, strerror(errno))) &&
+    return (account_note_write(l->notes, l->dovecot->user, &l->noted) || cannot_note(l)) &&
            (!places || l->now.state == NOTE_NONE || account_note_ask_inbox(l->dovecot, &l->now));
 }
 
@@ -368,6 +372,13 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (n->state == NOTE_LIVES && n->absent_ms != 0 && !judge_absence(l)) {
         return false;
     }
+    if (n->state == NOTE_GONE && q->home_lives) {
+        n->state = NOTE_LIVES;
+        n->inbox = (struct uuid){0};
+        if (!account_note_write(l->notes, l->dovecot->user, n)) {
+            return cannot_note(l);
+        }
+    }
     if (!known || (n->state == NOTE_GONE && !uuid_equal(&l->now.inbox, &n->inbox))) {
         return true;
     }
@@ -387,6 +398,7 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
                      (uuid_zero(&n->inbox) || !has_gone(n));
     bool done = unchanged || look_at(&l, &o->account);
     *out = (struct account_answer){.absent_ms = n->absent_ms,
+                                   .has_mail = !uuid_zero(&n->inbox) && !has_gone(n),
                                    .state = n->state == NOTE_GONE      ? ACCOUNT_ENDED
                                             : l.now.state == NOTE_NONE ? ACCOUNT_ABSENT
                                                                        : ACCOUNT_OPEN};

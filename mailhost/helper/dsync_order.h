@@ -81,11 +81,13 @@ struct dsync_mailbox {
 struct account_question {
     uint64_t ended_ms; /* as the record has it */
     uint8_t at_home;
+    uint8_t home_lives; /* at another store, so mail that has gone here ends no account */
     uint8_t only_files; /* Dovecot is not asked while the mail of an absent user is still there */
 };
 
 struct account_answer {
     uint64_t absent_ms; /* wall clock. 0: the user is not absent, or this host has never had it */
+    uint32_t has_mail;  /* this store has the INBOX that the helper has noted */
     uint32_t state;     /* enum account_state */
 };
 

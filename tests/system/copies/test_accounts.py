@@ -162,3 +162,17 @@ def test_a_renamed_account_keeps_its_copy_although_its_name_comes_first(sites, b
     wait_until(sites, LEFT, "ended")
     eventually(cluster.says_all_mail_is_twice)
     assert (shanghai.dovecot.home(new) / "Maildir").stat().st_ino == copy
+
+
+@pytest.mark.seconds(40)
+def test_an_absent_account_whose_copy_is_lost_stays_at_its_home(sites, beijing, shanghai, cluster,
+                                                                ledger):
+    start(sites, ledger, mode="manual")
+    remove(sites, *USERS[:2])
+    shutil.rmtree(shanghai.dovecot.home(LEFT))
+    cluster.ctl("switchover beijing --confirm beijing --reason test")
+    assert [cluster.home_of(user) for user in USERS[:2]] == ["beijing", "shanghai"]
+    wait_for_sweeps(shanghai)
+    add(sites, *USERS[:2])
+    eventually(lambda: ledger.lost(beijing), equals=[])
+    sites.wait_until_equal(*USERS)

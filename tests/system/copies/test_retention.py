@@ -190,7 +190,7 @@ def test_undelete_leaves_out_a_user_whose_inbox_was_replaced(sites, beijing, clu
 
 @pytest.mark.seconds(30)
 @pytest.mark.parametrize("in_inbox", [0, 1])
-def test_undelete_of_a_store_leaves_out_a_user_whose_inbox_was_deleted(sites, beijing, cluster, in_inbox):
+def test_undelete_of_a_store_leaves_out_a_deleted_inbox(sites, beijing, cluster, in_inbox):
     def recorded():
         return [row["messages"] for row in cluster.ask(f"mailbox list {ANNA}")["mailboxes"]]
 

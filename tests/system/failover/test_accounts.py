@@ -13,6 +13,7 @@ import pytest
 from lib import routing, shadows
 from lib.ordinary import dovecot as ordinary
 from lib.ordinary.accounts import Accounts
+from lib.ordinary.traits import POSTMASTER, WORKING
 from lib.shadows import ANNA, BORIS, CHEN, LATER
 from lib.wait import eventually
 
@@ -230,3 +231,11 @@ def test_a_disabled_account_that_is_still_listed_disturbs_no_failover(sites, bei
     eventually(lambda: boris.logs_in(at=shanghai))
     assert shanghai.dovecot.number(BORIS, "uidnext") > RAISE
     office.all_is_well(at=shanghai)
+
+
+@pytest.mark.seconds(40)
+def test_status_says_that_public_folders_need_their_user(ordinary, cluster):
+    ordinary.start(**{trait: trait in ("sql", "public_folder") for trait in WORKING})
+    ordinary.accounts.disable(POSTMASTER)
+    assert POSTMASTER in eventually(lambda: cluster.findings()["MQ-FEED-NAMESPACE"])["text"]
+    assert not cluster.says_all_mail_is_twice()

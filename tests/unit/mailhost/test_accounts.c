@@ -16,10 +16,10 @@ static void an_open_account_gets_a_look_only_after_a_good_visit(void)
     CHECK_EQ(accounts_plan(FACTS(.looked = true, .outdated = true)), ACCOUNTS_NOTHING);
 }
 
-static void only_the_home_watches_the_files_of_an_absent_account(void)
+static void each_store_watches_the_files_of_an_absent_account(void)
 {
     CHECK_EQ(accounts_plan(FACTS(.looked = true, .missing = true)), ACCOUNTS_LOOK);
-    CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ABSENT)), ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ABSENT)), ACCOUNTS_LOOK_AT_FILES);
     CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ABSENT, .at_home = true)),
              ACCOUNTS_LOOK_AT_FILES);
     CHECK_EQ(accounts_plan(FACTS(ABSENT, .recorded = ACCOUNT_ENDED, .at_home = true)),
@@ -41,6 +41,6 @@ static void only_the_home_tells_and_no_end_becomes_an_absence_again(void)
 CHECK_MAIN
 {
     RUN(an_open_account_gets_a_look_only_after_a_good_visit);
-    RUN(only_the_home_watches_the_files_of_an_absent_account);
+    RUN(each_store_watches_the_files_of_an_absent_account);
     RUN(only_the_home_tells_and_no_end_becomes_an_absence_again);
 }

@@ -806,6 +806,18 @@ static void an_absent_user_is_not_counted_and_is_raised_when_it_returns(void)
     rig_close(&r);
 }
 
+static void the_next_home_may_decline_only_a_released_user(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_OK(switch_over(&r, "copy", 1));
+    CHECK_EQ(tell(&r, "copy", HOME_TELLS, ACCOUNT_OPEN, 2), STATUS_PLAN_STALE);
+    CHECK_OK(says(&r, "home", HOME_RELEASES, 2));
+    CHECK_OK(tell(&r, "copy", HOME_TELLS, ACCOUNT_OPEN, 2));
+    CHECK_STR_EQ(home(&r), "home 2");
+    rig_close(&r);
+}
+
 static uint64_t ended_ms(struct rig *r)
 {
     Mq__QueryResult *result = mailboxes(r);
@@ -1266,6 +1278,7 @@ CHECK_MAIN
     RUN(a_user_without_mail_gets_a_home_at_the_own_site_only);
     RUN(an_absent_user_is_not_counted_and_is_raised_when_it_returns);
     RUN(the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person);
+    RUN(the_next_home_may_decline_only_a_released_user);
     RUN(a_new_name_begins_where_its_mail_is);
     RUN(a_new_name_follows_the_users_of_a_lost_store);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
