@@ -443,7 +443,8 @@ static void begin_users(struct takeover *t)
          i < TAKEOVER_LOOKS_MAX && i < t->homes->moving_n && (u = slot_of(t, NULL)) != NULL; i++) {
         struct home_user *user = container_of(list_pop(&t->homes->moving), struct home_user, move);
         list_push_back(&t->homes->moving, &user->move);
-        if (user->not_before_ms <= uv_now(t->loop) && slot_of(t, user) == NULL) {
+        if (user->not_before_ms <= uv_now(t->loop) && slot_of(t, user) == NULL &&
+            homes_settled(user, user->account.ended_ms)) {
             u->user = user;
             u->generation = user->move_generation;
             bool looks = is_switchover(u) && user->account.recorded != ACCOUNT_OPEN;
