@@ -91,6 +91,7 @@ bool feed_copy_may_visit(const struct feed *f, const struct feed_user *u)
 void feed_copy_visits(struct feed *f, struct feed_user *u)
 {
     u->home_elsewhere = homes_find(&f->homes, u->name) != NULL && !is_at_home(f, u);
+    u->visits_first = !u->loaded || u->forgotten;
     const struct home_user *known = homes_find(&f->homes, u->name);
     u->has_account = copies(f) && (f->level == 0 || f->level >= FEATURE_LEVEL_ACCOUNTS) &&
                      known != NULL && !known->homeless && !u->home_elsewhere;
@@ -460,7 +461,9 @@ static void on_home_changed(void *arg, struct home_user *home)
         forget(f, u);
         return;
     }
-    for (unsigned to = 0; u->loaded && u->resumes == 0 && copies_to(f, to); to++) {
+    /* The first visit marks the user at its end. A run before that could not name the INBOX. */
+    bool is_new = u->state == USER_RUNNING && u->visits_first;
+    for (unsigned to = 0; u->loaded && !is_new && u->resumes == 0 && copies_to(f, to); to++) {
         if (u->copy[to].state == COPY_IDLE && u->copy[to].copied_ms == 0) {
             mark_for(f, to, u, COPY_UNKNOWN);
         }

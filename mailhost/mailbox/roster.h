@@ -68,12 +68,13 @@ struct feed_user {
     struct feed_mailbox *mailboxes;
     uint32_t mailboxes_n, mailboxes_capacity;
     bool loaded;
-    bool forgotten;  /* by the record; the next visit unloads the cursors */
-    bool in_backlog; /* WAITING, behind the users with a known change (feed.h) */
-    bool again;      /* became dirty while RUNNING */
-    bool unassigned; /* no shard has it; this is logged once */
-    bool apart;      /* kept out of the common listing: its own was slow, or not whole */
-    bool slow;       /* apart, and in no listing but its own */
+    bool visits_first; /* its last visit began without cursors */
+    bool forgotten;    /* by the record; the next visit unloads the cursors */
+    bool in_backlog;   /* WAITING, behind the users with a known change (feed.h) */
+    bool again;        /* became dirty while RUNNING */
+    bool unassigned;   /* no shard has it; this is logged once */
+    bool apart;        /* kept out of the common listing: its own was slow, or not whole */
+    bool slow;         /* apart, and in no listing but its own */
     bool lease_said;
     bool in_resume_file;
     bool inbox_replaced; /* it has this problem, even if the list of problems has no room */
