@@ -145,7 +145,8 @@ static void check_view(struct sim_node *n, struct shard *s, const struct shard_v
     struct sim_machine *m = &n->machines[v->shard];
     struct world *w = n->world;
     uint32_t bit = 1u << v->shard;
-    n->lost &= v->installs_total > m->installs_seen ? ~bit : ~0u;
+    /* The log names the new environment durably only when the shard runs again. */
+    n->lost &= v->installs_total > 0 && v->state == SHARD_RUNNING ? ~bit : ~0u;
     w->stats.installs += v->installs_total - m->installs_seen;
     m->installs_seen = v->installs_total;
     bool went_back = w->rollback.done && n == w->rollback.victim;

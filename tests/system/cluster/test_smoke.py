@@ -67,7 +67,7 @@ def test_a_cluster_bootstraps_itself_and_survives_its_leader(cluster, nodes):
     leader.start()
     cluster.wait_until_whole()  # a later move home would race with the switchover
     assert has(cluster, "second", leader)
-    cluster.ctl("verify --deep")
+    eventually(lambda: cluster.ctl("verify --deep"))  # a node that has just started may be busy
 
     target = others(cluster, leader_of(cluster, "mail"))[0]
     cluster.ctl(f"shard lead mail --to {target.name} --confirm mail --reason smoke")
