@@ -95,9 +95,8 @@ class SystemdHost:
         self.site.come_back()
 
     def gets_a_new_dovecot(self):
-        """The package of 2.4 lacks the directory through which 2.3 reads our settings."""
-        self.site.sh("""rm -r /usr/lib/dovecot/modules/old-stats ||
-            rm /etc/dovecot/conf.d/zz-mailquorum.conf; systemctl restart dovecot""")
+        """The image has only one version, so the new configuration lacks our file."""
+        self.site.sh("rm /etc/dovecot/conf.d/zz-mailquorum.conf; systemctl restart dovecot")
 
     def is_configured(self):
         self.site.sh("mailfeed configure --yes; systemctl start dovecot")
