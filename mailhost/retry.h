@@ -1,5 +1,5 @@
-/* Makes Postfix try the mail again that Dovecot has deferred while users moved. A handle; one in
- * each feed. Postfix itself would wait for 5 to 10 minutes.
+/* Makes Postfix try the mail again that Dovecot has deferred while users moved, or while their host
+ * was silent. A handle; one in each feed. Postfix itself would wait for 5 to 10 minutes.
  *
  *   a move ends -> `postqueue -j` -> `postqueue -i` for each such message -> a pause -> again
  *

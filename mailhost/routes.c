@@ -184,11 +184,13 @@ static void failed(struct routes *r, struct routes_errand *x)
 static void ask(struct routes *r, struct routes_errand *x, enum doveadm_ask question,
                 struct lines l)
 {
-    const struct route_host *lost = r->lost_asked != NULL ? r->lost_host : NULL;
+    struct doveadm_question q = {.ask = question, .mode = r->mode, .silent = r->silent};
+    if (r->lost_asked != NULL && r->lost_host != NULL) {
+        q.lost = (uint32_t)(r->lost_host - r->config->routes) + 1;
+    }
     x->version = r->version;
     if (l.out == NULL || fflush(l.out) != 0 || ferror(l.out) ||
-        doveadm_start_map(&x->child, r->loop, r->config, question, r->mode, lost, fileno(l.out)) !=
-            OK) {
+        doveadm_start_map(&x->child, r->loop, r->config, &q, fileno(l.out)) != OK) {
         failed(r, x);
     }
     if (l.out != NULL) {
@@ -305,6 +307,21 @@ static void write_map(struct routes *r)
         write_large(r);
     } else if (r->small_version < r->version && now_ms >= r->small_ms) {
         write_small(r);
+    }
+}
+
+static void watch_hosts(struct routes *r)
+{
+    for (unsigned i = 0; i < r->config->routes_n; i++) {
+        const struct route_host *host = &r->config->routes[i];
+        bool was_silent = r->silences[i].lasts;
+        if (strcmp(host->store, r->config->store) != 0 &&
+            silence_tick(&r->silences[i], host->address, uv_now(r->loop)) != was_silent) {
+            log_info("event=routes.silence store=%s lasts=%d", host->store, !was_silent);
+            r->silent ^= 1u << i;
+            r->version++;
+            r->opened_ms = was_silent ? uv_now(r->loop) : r->opened_ms;
+        }
     }
 }
 
@@ -559,6 +576,7 @@ void routes_tick(struct routes *r)
         if (r->homes->watch.whole_ms != 0) {
             routes_confirm(r);
         }
+        watch_hosts(r);
         write_map(r);
         drain(r);
         try_routes(r);
@@ -583,6 +601,9 @@ void routes_stop(struct routes *r)
 {
     r->stopping = true;
     r->trial.canceled = true;
+    for (unsigned i = 0; i < ROUTE_HOSTS_MAX; i++) {
+        silence_close(&r->silences[i]);
+    }
     if (child_active(&r->drainer.child)) {
         child_kill(&r->drainer.child);
     }

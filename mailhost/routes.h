@@ -17,6 +17,7 @@
 #include "mailhost/copy/homes.h"
 #include "mailhost/mailbox/roster.h"
 #include "mailhost/process/child.h"
+#include "mailhost/silence.h"
 #include "mailhost/trial.h"
 
 #define ROUTES_ROUND_MS  60000u
@@ -74,6 +75,8 @@ struct routes {
      * on to that store. NULL: they are ended. */
     const struct home_user *lost_user, *lost_asked;
     const struct route_host *lost_host;
+    struct silence silences[ROUTE_HOSTS_MAX];
+    uint32_t silent; /* a bit for each of them that lasts */
     struct routes_errand writer, drainer;
     struct routes_claim claims[HOMES_QUESTIONS_MAX];
     struct buffer busy; /* the answer of the drainer */
@@ -86,7 +89,7 @@ struct routes {
     uint64_t trial_ms, count_ms;
     unsigned searches;  /* that the count under way has begun */
     uint64_t unrouted;  /* users without a line */
-    uint64_t opened_ms; /* when a move last ended, or was given up; 0: never */
+    uint64_t opened_ms; /* when a move or a silence last ended; 0: never */
     uint64_t split_ms;  /* when this store last took mail of another home */
     bool stopping;
 };

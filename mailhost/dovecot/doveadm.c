@@ -100,12 +100,9 @@ enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_co
 }
 
 enum status doveadm_start_map(struct child *c, uv_loop_t *loop, const struct feed_config *f,
-                              enum doveadm_ask ask, enum failover_mode mode,
-                              const struct route_host *lost, int file)
+                              struct doveadm_question *q, int file)
 {
-    struct doveadm_question q = {
-        .ask = ask, .mode = mode, .lost = lost != NULL ? (uint32_t)(lost - f->routes) + 1 : 0};
-    return start(c, loop, f, &q, NULL, file);
+    return start(c, loop, f, q, NULL, file);
 }
 
 bool doveadm_continue_public(struct child *c, uv_loop_t *loop, const struct feed_config *f,

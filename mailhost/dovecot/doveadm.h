@@ -13,11 +13,9 @@ enum status doveadm_start(struct child *c, uv_loop_t *loop, const struct feed_co
 /* Lists the messages of one mailbox (DOVEADM_MESSAGES). NULL: DOVEADM_REJOINING. NO_MEMORY. */
 enum status doveadm_start_messages(struct child *c, uv_loop_t *loop, const struct feed_config *f,
                                    const char *user, const struct uuid *mailbox);
-/* DOVEADM_MAP_HOMES, DOVEADM_MAP_MOVES or DOVEADM_DRAIN, with its file. lost: as for
- * drain_users(). NO_MEMORY. */
+/* DOVEADM_MAP_HOMES, DOVEADM_MAP_MOVES or DOVEADM_DRAIN, with its file. NO_MEMORY. */
 enum status doveadm_start_map(struct child *c, uv_loop_t *loop, const struct feed_config *f,
-                              enum doveadm_ask ask, enum failover_mode mode,
-                              const struct route_host *lost, int file);
+                              struct doveadm_question *q, int file);
 /* If this line of `doveadm config` is an autoexpunge setting, this appends KEY=0 and a NUL for the
  * session. NO_MEMORY, TOO_BIG. */
 enum status doveadm_setting(const char *line, struct buffer *settings);

@@ -259,6 +259,8 @@ static void add_protocol(const struct routing *r, const struct route_settings *n
     if (lmtp) {
         snprintf(key, sizeof(key), "loop/%s/%%{%s}", store, old ? "real_rip" : "real_remote_ip");
         add_lookup(r, "loop", MAP_ROUTES, key);
+        snprintf(key, sizeof(key), "silent/%s", store);
+        add_lookup(r, "silent", MAP_ROUTES, key);
     }
     snprintf(key, sizeof(key), "%s/%s", lmtp && !now->static_userdb ? "lmtp" : "login", store);
     add_lookup(r, MAP_ROUTES, MAP_ROUTES, key);

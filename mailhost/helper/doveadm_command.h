@@ -60,6 +60,7 @@ struct doveadm_question {
     struct uuid mailbox;
     struct folder_names names; /* DOVEADM_PROBE, DOVEADM_MAP_MOVES */
     uint32_t mode;             /* DOVEADM_MAP_MOVES: enum failover_mode */
+    uint32_t silent;           /* DOVEADM_MAP_MOVES: as for map_write_routes() */
     uint32_t lost; /* DOVEADM_DRAIN: the place of a host in [routing] hosts, from 1; 0: none */
 };
 _Static_assert(sizeof(struct doveadm_question) <= 512, "a question is small");

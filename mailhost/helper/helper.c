@@ -124,7 +124,7 @@ static int write_map(const struct order *o, const struct feed_config *config)
     bool small = o->q.ask == DOVEADM_MAP_MOVES;
     FILE *pairs = open_file();
     if (pairs == NULL || map_write_users(config, small ? MAP_MOVES : MAP_HOMES, pairs, &e) != OK ||
-        (small && map_write_routes(config, o->q.names.store, o->q.mode, &e) != OK)) {
+        (small && map_write_routes(config, o->q.names.store, o->q.mode, o->q.silent, &e) != OK)) {
         dprintf(STDERR_FILENO, "%s\n", e.text);
         return EXIT_FAILED;
     }

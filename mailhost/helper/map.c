@@ -177,7 +177,7 @@ static void add_trial_route(FILE *out, const char *word, const char *fields)
 }
 
 enum status map_write_routes(const struct feed_config *c, const char *own, enum failover_mode mode,
-                             struct error *e)
+                             uint32_t silent, struct error *e)
 {
     char fields[FIELDS_MAX];
     const struct route_host *here = feed_config_route(c, own);
@@ -204,6 +204,9 @@ enum status map_write_routes(const struct feed_config *c, const char *own, enum 
         if (to != here) { /* mail that goes round in a circle would bounce */
             fprintf(t.out, "loop/%s/%s" GOES_ON " " MAP_FIELD "=" MAP_MOVING "\n", to->store,
                     to->address);
+        }
+        if (to != here && (silent >> (to - c->routes) & 1) != 0) {
+            fprintf(t.out, "silent/%s" GOES_ON " " MAP_FIELD "=" MAP_MOVING "\n", to->store);
         }
     }
     return put(c, MAP_ROUTES, &t, e);
@@ -295,7 +298,8 @@ enum status map_create(const struct feed_config *c, gid_t group, bool closed, st
          s == OK && *name != NULL; name++) {
         s = access(path_of(c, *name, path), F_OK) == 0 ? OK : map_write_users(c, *name, NULL, e);
     }
-    s = s == OK ? map_write_routes(c, c->store, mode != MODE_UNKNOWN ? mode : MODE_OBSERVE, e) : s;
+    s = s == OK ? map_write_routes(c, c->store, mode != MODE_UNKNOWN ? mode : MODE_OBSERVE, 0, e)
+                : s;
     return s == OK ? write_callers(c, e) : s;
 }
 

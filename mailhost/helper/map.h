@@ -52,9 +52,9 @@ const struct route_host *map_forged_host(const struct feed_config *c, const char
 enum status map_write_users(const struct feed_config *c, const char *file, FILE *pairs,
                             struct error *e);
 /* Like map_write_users(), for MAP_ROUTES. own: the store of this host. INVALID: it is not in
- * [routing] hosts. */
+ * [routing] hosts. silent: a bit for each of these hosts whose mail LMTP must defer at once. */
 enum status map_write_routes(const struct feed_config *c, const char *own, enum failover_mode mode,
-                             struct error *e);
+                             uint32_t silent, struct error *e);
 /* The mode in MAP_ROUTES. MODE_UNKNOWN: there is no such file. */
 enum failover_mode map_mode(const struct feed_config *c);
 /* Makes the directory, and the files that are missing, for the mode `observe`. It always writes

@@ -55,6 +55,25 @@ def test_users_read_on_and_the_last_mail_comes_home_by_itself(sites, beijing, sh
     assert {id for _, id in ledger.renumbered()} == set(stranded)
 
 
+@pytest.mark.seconds(50)
+def test_mail_for_a_silent_site_does_not_hold_up_other_mail(sites, beijing, shanghai, ledger):
+    """Postfix would need minutes for Bo's mail, if each delivery waited 30 s for Shanghai."""
+    beijing.postfix.settings["lmtp_destination_concurrency_limit"] = 2  # 20 need much more mail
+    sites.start(ANNA, BO, postfix=True, nodes=THREE_NODES, mode="manual")
+    anna, bo = ledger.client(ANNA), ledger.client(BO)
+    for client in (anna, bo):
+        client.appends(at=beijing)
+
+    shanghai.burn()
+    eventually(lambda: beijing.feed.events("routes.silence"))
+    bo.gets_mail(at=beijing, count=20)
+    anna.gets_mail(at=beijing)
+    eventually(lambda: set(anna.reads(at=beijing)), equals=anna.accepted)
+
+    shanghai.come_back()
+    eventually(lambda: ledger.lost(beijing), equals=[])
+
+
 @pytest.mark.seconds(90)
 def test_a_user_who_waits_for_the_new_home_is_red_and_then_repeats_no_uidvalidity(
         sites, beijing, shanghai, cluster, ledger):
