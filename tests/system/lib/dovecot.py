@@ -23,8 +23,25 @@ PASSWORD = "secret"
 IS_ROOT = os.getuid() == 0
 OWNER = pwd.getpwnam("nobody") if IS_ROOT else pwd.getpwuid(os.getuid())
 QUICK_DOVEADM = """#!/bin/sh
-[ "$1 $3" = "-c config" ] || exec {doveadm} "$@"
-file=$2; shift 3; exec {doveconf} -c "$file" "$@"
+[ "$1 $2" = "-c {dir}/dovecot.conf" ] || exec {doveadm} "$@"
+config=$2 started={dir}/run/master.pid socket={dir}/run/config
+shift 2
+runs_with_these_files() {{
+    [ -w $socket ] && read -r pid <$started && [ -e "/proc/$pid/cwd" ] || return
+    for file in "$config" {dir}/conf.d {dir}/conf.d/*; do
+        [ ! -e "$file" ] || [ $started -nt "$file" ] || return
+    done
+}}
+take_short_way() {{
+    while [ "$1" = -o ] || [ "$1" = -f ]; do shift 2; done
+    case $1 in
+        config) shift; exec {doveconf} -c "$config" "$@" ;;
+        mailbox|fetch|search|save|flags|expunge|user|who)
+            runs_with_these_files 2>/dev/null && config=$socket ;;
+    esac
+}}
+take_short_way "$@"
+exec {doveadm} -c "$config" "$@"
 """
 
 
@@ -48,6 +65,7 @@ class Dovecot(Process):
         self.homes, self.kept = self.dir / "home", self.dir / "kept"
         self.before_start = lambda: None  # a Feed runs `mailfeed configure` here
         self.init = None  # a Guard puts the words here that start Dovecot in its cgroup
+        self.is_quick = lab.is_small  # see quick_doveadm()
         self.users = []
         self._userdb_fields = {}
         self._passwd_time = 0
@@ -57,6 +75,7 @@ class Dovecot(Process):
         self.users += new_users
         self.write_users()
         self.write_config()
+        self.quick_doveadm()  # before the threads of a test can write it at once
         self.before_start()
         print(f"{self.name} starts: {self.version}, {self.format}")
         # After a kill, the old pid may belong to another process, and Dovecot would not start.
@@ -79,10 +98,17 @@ class Dovecot(Process):
         return Path("/usr/sbin" if name == "dovecot" else "/usr/bin") / name
 
     def quick_doveadm(self):
-        """Each sweep calls `doveadm config`, which runs doveconf twice. This runs it once."""
+        """Returns a doveadm that needs less processor time, if `is_quick`.
+
+        With -c FILE each doveadm runs doveconf first. This one asks the running Dovecot for the
+        settings, and hands `doveadm config` straight to doveconf. Rare commands read the file,
+        because some cannot use the socket: `exec` starts another program, `import` gives up root.
+        """
+        if not self.is_quick:
+            return self.program("doveadm")
         script = self.dir / f"doveadm-{self.version}"
         if not script.exists():
-            script.write_text(QUICK_DOVEADM.format(doveadm=self.program("doveadm"),
+            script.write_text(QUICK_DOVEADM.format(dir=self.dir, doveadm=self.program("doveadm"),
                                                    doveconf=self.program("doveconf")))
             script.chmod(0o755)
         return script
@@ -129,7 +155,7 @@ class Dovecot(Process):
         """Runs doveadm with the words of `line`, and returns its output."""
         __tracebackhide__ = True
         creates = code == 0 and line.startswith("mailbox create")
-        done = run(self.program("doveadm"), "-c", self.config_file, *shlex.split(line),
+        done = run(self.quick_doveadm(), "-c", self.config_file, *shlex.split(line),
                    input=input, code=None if creates else code)
         # If a feed opens a Maildir while doveadm makes it, doveadm says that it has existed.
         assert not creates or done.returncode == 0 or re.fullmatch(

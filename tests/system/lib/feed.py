@@ -15,7 +15,6 @@ class Feed(Process):
         super().__init__(cluster.lab, f"mail-{site}")
         self.cluster, self.site, self.dovecot = cluster, site, dovecot
         self.site_in_certificate = site
-        self.is_quick = False  # it has Dovecot.quick_doveadm()
         self.copy_port, hints_port = self.lab.port(), self.lab.port()
         self.config_file = self.lab.dir / f"{self.name}.conf"
         self._certificate = cluster.dir / f"hosts/{self.name}.crt"
@@ -63,9 +62,8 @@ class Feed(Process):
     def _write_config(self):
         nodes = [f"{node.name}@127.0.0.1:{node.port}" for node in self.cluster.nodes_at(self.site)]
         fresh = self.config_file.with_suffix(".new")  # `mailfeed wait` may read it meanwhile
-        doveadm = self.dovecot.quick_doveadm() if self.is_quick else self.dovecot.program("doveadm")
         fresh.write_text(ini({"feed.nodes": " ".join(nodes) or "none@127.0.0.1:1",
-                              "dovecot.doveadm": doveadm, **self.settings}))
+                              "dovecot.doveadm": self.dovecot.quick_doveadm(), **self.settings}))
         fresh.rename(self.config_file)
 
     def crash(self):

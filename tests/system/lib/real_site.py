@@ -41,6 +41,7 @@ class RealSite:
         self.cluster, self.lab = cluster, cluster.lab
         self.dovecot = Dovecot(self.lab, "beijing")
         self.dovecot.version, self.dovecot.format = versions()[-newest], "maildir"
+        self.dovecot.is_quick = False  # these tests are about what doveadm makes of each file
         self.feed = Feed(cluster, "beijing", self.dovecot)
         self.dovecot.before_start = lambda: None
         for name in ("feed.state_directory", "dovecot.hints", "copy.listen", "copy.kept_directory"):

@@ -118,7 +118,6 @@ class Sites:
         if mode:
             routing.prepare(self, feed or {})
         for site, other in ways:
-            site.feed.is_quick = lab.is_small
             site.dovecot.format = format or site.dovecot.format
             site.dovecot.config.append(dovecot or "")
             if mode == "auto" and shadow:
