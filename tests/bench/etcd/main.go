@@ -3,14 +3,15 @@ package main
 
 import (
 	"context"
+	crand "crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"flag"
 	"fmt"
 	"log"
-	"math/rand"
+	"math/rand/v2"
 	"os"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -62,7 +63,7 @@ func dial(eps []string) *clientv3.Client {
 }
 
 func findLeader(eps []string) string {
-	for try := 0; try < 200; try++ {
+	for range 200 {
 		for _, ep := range eps {
 			c := dial([]string{ep})
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -81,7 +82,7 @@ func findLeader(eps []string) string {
 
 func cpu() float64 {
 	total := 0.0
-	for _, p := range strings.Split(*pids, ",") {
+	for p := range strings.SplitSeq(*pids, ",") {
 		b, err := os.ReadFile("/proc/" + p + "/stat")
 		if err != nil {
 			continue
@@ -105,11 +106,8 @@ func keyOf(k int) string { return fmt.Sprintf("%032x", uint64(k)*0x9e3779b97f4a7
 func doFill(cs []*clientv3.Client) {
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	for w := 0; w < 32; w++ {
-		wg.Add(1)
-		go func(w int) {
-			defer wg.Done()
-			r := rand.New(rand.NewSource(int64(w)))
+	for w := range 32 {
+		wg.Go(func() {
 			for {
 				from := int(next.Add(64)) - 64
 				if from >= *fill {
@@ -118,13 +116,13 @@ func doFill(cs []*clientv3.Client) {
 				var ops []clientv3.Op
 				for k := from; k < from+64 && k < *fill; k++ {
 					v := make([]byte, *value)
-					r.Read(v)
+					crand.Read(v)
 					ops = append(ops, clientv3.OpPut(keyOf(k), string(v)))
 				}
 				_, err := cs[w%len(cs)].Txn(context.Background()).Then(ops...).Commit()
 				must(err)
 			}
-		}(w)
+		})
 	}
 	wg.Wait()
 }
@@ -149,23 +147,20 @@ func main() {
 	var errs atomic.Int64
 	lat := make([][]float64, *clients)
 	var wg sync.WaitGroup
-	for w := 0; w < *clients; w++ {
-		wg.Add(1)
-		go func(w int) {
-			defer wg.Done()
-			r := rand.New(rand.NewSource(time.Now().UnixNano() + int64(w)))
+	for w := range *clients {
+		wg.Go(func() {
 			v := make([]byte, *value)
 			for !stop.Load() {
-				r.Read(v)
+				crand.Read(v)
 				t := time.Now()
-				_, err := cs[w%len(cs)].Put(context.Background(), keyOf(r.Intn(*keys)), string(v))
+				_, err := cs[w%len(cs)].Put(context.Background(), keyOf(rand.IntN(*keys)), string(v))
 				if err != nil {
 					errs.Add(1)
 				} else if measuring.Load() {
 					lat[w] = append(lat[w], float64(time.Since(t).Microseconds())/1000)
 				}
 			}
-		}(w)
+		})
 	}
 	time.Sleep(time.Duration(*warm) * time.Second)
 	c0, o0, t0 := cpu(), own(), time.Now()
@@ -175,11 +170,8 @@ func main() {
 	dt, c1, o1 := time.Since(t0).Seconds(), cpu()-c0, own()-o0
 	stop.Store(true)
 	wg.Wait()
-	var all []float64
-	for _, l := range lat {
-		all = append(all, l...)
-	}
-	sort.Float64s(all)
+	all := slices.Concat(lat...)
+	slices.Sort(all)
 	n := float64(len(all))
 	if n == 0 {
 		log.Fatal("no put succeeded")

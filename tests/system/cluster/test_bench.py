@@ -1,4 +1,4 @@
-"""Benchmark: Mailquorum writes faster than etcd 3.7.3, with a tenth of its memory. Needs Go.
+"""Benchmark: Mailquorum writes faster than etcd, with a tenth of its memory. Needs Go 1.27.
 
 Both run five rounds in turn. With 256 clients, Mailquorum must reach at least 5 times etcd's puts
 for message rows, and at least 3 times for random keys.
