@@ -99,7 +99,8 @@ class Ledger:
         """Returns (user, id) of mail that had two UIDs in one folder, or two POP3 UIDLs."""
         def find(client):
             counts = Counter((id, place) for place, _, id in set(client.numbers))
-            return {id for (id, _), n in counts.items() if n > 1}
+            return {id for (id, place), n in counts.items()
+                    if n > self._allowed.get((Mailbox(client, place), id), 1)}
         return self._judge(find)
 
     def reused_numbers(self):
@@ -120,6 +121,10 @@ class Ledger:
         for place in places:
             if isinstance(place, Mailbox):
                 place.client.accepted.add(id)
+
+    def may_double(self, ids):
+        """Each place of this mail of sending() may get it twice."""
+        self._allowed |= {key: max(2, n) for key, n in dict(self._allowed).items() if key[1] in ids}
 
     def missing(self, at):
         """Returns (place, id) of each accepted recipient of sending() that has not arrived."""

@@ -3,6 +3,7 @@
 A test may change `settings` (main.cf) and `services` (master.cf) before the start.
 """
 import json
+import re
 import shutil
 
 from lib import debian13
@@ -115,6 +116,14 @@ class Postfix(Process):
     def tool(self, name, *arguments):
         """Runs postqueue, postsuper or another tool for this Postfix, and returns its output."""
         return run(f"/usr/sbin/{name}", "-c", self.config_dir, *arguments).stdout
+
+    def unanswered(self):
+        """Returns the Message-IDs whose delivery broke off between the text and its answer."""
+        log = self.log_file.read_text(errors="replace")
+        broken = re.findall(r"(\w+): to=.*(?:connection lost|lost connection|shutting down)"
+                            r".*end of data", log, re.IGNORECASE)
+        return {id for queue_id, id in re.findall(r"(\w+): message-id=<(.*?)>", log)
+                if queue_id in broken}
 
     def queue(self):
         listing = run(self.postqueue, "-c", self.config_dir, "-j").stdout

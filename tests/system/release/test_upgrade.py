@@ -93,6 +93,8 @@ def test_a_site_of_the_first_release_keeps_all_it_has(old_build, ordinary, sites
         with step(f"The mail host of {site.name} is upgraded."):
             upgrade_mail_host(site, link, lambda: install(site.feed.machine, lab.build))
             eventually(sites.stage, equals="armed")
+            for each in sites:  # at a reload Dovecot may save a message, and then give no answer
+                ledger.may_double(each.postfix.unanswered())
 
     print("All nodes are lost, and the backup of 1.0.0 takes their place.")
     restore(cluster, sites, backup)
