@@ -168,7 +168,7 @@ def test_a_home_that_goes_back_to_a_snapshot_is_held(sites, beijing, shanghai, c
 
 def start_with_mail_in_a_folder(sites, in_inbox):
     home = sites.beijing.dovecot
-    sites.start(ANNA, "bo@beijing.test", nodes=THREE_NODES)
+    sites.start(ANNA, "bo@beijing.test", nodes=THREE_NODES, delay_ms=0)
     home.deliver(ANNA)
     home.adm(f"mailbox create -u {ANNA} Work")
     home.adm(f"move -u {ANNA} Work mailbox INBOX all")
@@ -190,15 +190,17 @@ def test_undelete_leaves_out_a_user_whose_inbox_was_replaced(sites, beijing, clu
 
 @pytest.mark.seconds(30)
 @pytest.mark.parametrize("in_inbox", [0, 1])
-def test_undelete_of_a_store_leaves_out_a_deleted_inbox(sites, beijing, cluster, in_inbox):
+def test_undelete_of_a_store_leaves_out_a_deleted_inbox(sites, beijing, cluster, link, in_inbox):
     def recorded():
         return [row["messages"] for row in cluster.ask(f"mailbox list {ANNA}")["mailboxes"]]
 
     home = beijing.dovecot
     beijing.feed.settings["dovecot.inbox_replaced"] = "delete"
     start_with_mail_in_a_folder(sites, in_inbox)
+    link.cut("mail-*")  # the record knows the old INBOX only while a copy has it
     home.replace_home(ANNA, home.make_directory(home.dir / "new"))
     eventually(lambda: not any(recorded()))
+    assert cluster.ask("undelete beijing --since 1h --plan")["left_out"] == []  # an empty store
 
     home.deliver(ANNA)
     eventually(lambda: any(recorded()))
@@ -207,6 +209,7 @@ def test_undelete_of_a_store_leaves_out_a_deleted_inbox(sites, beijing, cluster,
 
     # It is the same person after all.
     assert "removed and made again" in cluster.screen(f"undelete {ANNA} --since 1h --plan")
+    link.heal()
     undelete(cluster, f"{ANNA} --since 1h")
     repairs.assert_a_clean_end(sites, ANNA)
     assert home.number(ANNA, "messages") == in_inbox + 1
