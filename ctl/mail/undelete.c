@@ -335,7 +335,7 @@ static enum status choose_users(struct job *j)
 {
     const struct arguments *a = &j->c->arguments;
     struct store_sums sums;
-    enum status status = store_sums_fetch(j->c, true, &sums);
+    enum status status = store_sums_fetch(j->c, false, &sums);
     j->store = a->args_n == 1 && store_sums_have(&sums, a->args[0]) ? a->args[0] : NULL;
     store_sums_free(&sums);
     if (status == OK && j->store != NULL) {
