@@ -86,12 +86,14 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
     bool has_new_owner = u != NULL && u->account.recorded == ACCOUNT_OPEN;
     struct replay_facts f = {.successor = next != NULL && next->size > 0,
                              .has_user = u != NULL,
+                             .expands = n->in_file && local_domains_have(&r->local, n->address),
                              .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags ||
                                           (u != NULL && !r->takes_mail(r, u, restored)),
                              .lost_ms = loss != NULL ? loss->lost_ms : 0,
                              .safe_ms = loss != NULL ? loss->safe_ms : 0,
                              .left_ms = left ? u->home.changed_ms : 0,
                              .former_ms = has_new_owner ? u->account.ended_ms : 0,
+                             .heard_ms = r->homes->times[TIMES_PARTNER].complete_ms,
                              .now_ms = clock_wall_ms(&clock_system)};
     return replay_plan(x, n, &f);
 }

@@ -18,6 +18,7 @@
 #include "mailhost/copy/homes.h"
 #include "mailhost/dovecot/dsync.h"
 #include "mailhost/shadow/inject.h"
+#include "mailhost/shadow/local_domains.h"
 #include "mailhost/shadow/replay_plan.h"
 
 #define REPLAY_LANES      4u
@@ -53,9 +54,10 @@ struct replay {
      * got it back from the copy. */
     bool (*takes_mail)(struct replay *r, const struct home_user *u, bool restored);
 
-    uint64_t ordered_ms; /* loop time; the homes must have been read since then */
-    uint64_t announced;  /* the last order whose shadows are all read, and noted as taken */
-    uint64_t line;       /* the notes have that order when they have synced this line */
+    struct local_domains local; /* the owner renews it */
+    uint64_t ordered_ms;        /* loop time; the homes must have been read since then */
+    uint64_t announced;         /* the last order whose shadows are all read, and noted as taken */
+    uint64_t line;              /* the notes have that order when they have synced this line */
     struct list first, rest, checks; /* shadows that can go on now */
     uint64_t passes, passed_version;
     uint64_t left, total, unloaded;

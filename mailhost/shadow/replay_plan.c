@@ -45,6 +45,16 @@ static bool is_missing(const struct shadow *x, const struct note *n, const struc
     return taken || (!shadow_waits(x) && may_be_lost(x, x->state_ms, f));
 }
 
+/* The host may have died between the user's own mailbox and the next address of an alias. No note
+ * and no look shows that, so the delivery is repeated as a whole. Postfix does the same. */
+static bool may_be_cut_off(const struct shadow *x, const struct note *n,
+                           const struct replay_facts *f)
+{
+    return f->expands && !f->successor && (x->flags & SHADOW_TAKEN) != 0 && shadow_waits(x) &&
+           (n->outcome <= OUTCOME_DEFERRED ||
+            (n->outcome == OUTCOME_STORED && n->at_ms + REPLAY_LATE_MS >= f->heard_ms));
+}
+
 /* A replay that Postfix has queued may still bounce, or Sieve may discard it. The original at the
  * old home is given up only if a check has found the replay. */
 enum replay_step replay_plan(const struct shadow *x, const struct note *n,
@@ -53,6 +63,9 @@ enum replay_step replay_plan(const struct shadow *x, const struct note *n,
     if (n->checks_left > 0 && f->has_user) {
         uint64_t after_ms = (uint64_t)REPLAY_CHECK_MS << (REPLAY_CHECKS - n->checks_left);
         return f->now_ms - n->at_ms >= after_ms ? REPLAY_CHECK : REPLAY_WAIT;
+    }
+    if (may_be_cut_off(x, n, f)) {
+        return f->unsettled ? REPLAY_WAIT : REPLAY_SEND;
     }
     return !is_missing(x, n, f)                     ? REPLAY_SKIP
            : f->unsettled                           ? REPLAY_WAIT

@@ -19,11 +19,13 @@ bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t pro
 struct replay_facts {
     bool successor;   /* the message has gone on under an ID with a shadow */
     bool has_user;    /* the address is that of a known user */
+    bool expands;     /* local(8) delivers to it, so an alias or a .forward may add addresses */
     bool unsettled;   /* the mailboxes of this user may still gain old mail */
     uint64_t lost_ms; /* as in struct spool_user */
     uint64_t safe_ms;
     uint64_t left_ms;   /* since then, after that loss, another store is the home; 0: none is */
     uint64_t former_ms; /* the name had another owner until then, and has one again; or 0 */
+    uint64_t heard_ms;  /* the partner was alive at that time; 0: not known */
     uint64_t now_ms;
 };
 

@@ -305,6 +305,7 @@ static void check_postfix(uv_work_t *w)
     s->plan = (struct postfix_plan){0};
     s->planned = postfix_plan_here(s->config, (enum shadow_mode)s->config->shadow,
                                    &s->replay.canceled, &s->plan);
+    local_domains_read(s->config, &s->replay.canceled, &s->local);
 }
 
 static void on_checked(uv_work_t *w, int canceled)
@@ -316,6 +317,7 @@ static void on_checked(uv_work_t *w, int canceled)
     s->check_ms = now_ms(s) + (s->setup == OK ? SHADOWS_CHECK_MS : SHADOWS_RECHECK_MS);
     memcpy(s->unfit, s->plan.first, sizeof(s->unfit));
     buffer_deinit(&s->plan.changes);
+    s->replay.local = s->local;
 }
 
 /* An edit of Postfix's settings may end the protection. So they are checked at once, and not a

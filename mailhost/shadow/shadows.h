@@ -77,6 +77,7 @@ struct shadows {
     uv_work_t check;
     uint64_t check_ms, changed_ns; /* changed_ns: of main.cf and master.cf, added up */
     struct postfix_plan plan;
+    struct local_domains local;
     enum status planned;
     enum status setup; /* BUSY: not known yet. CONFLICT: `unfit` names a setting */
     char unfit[SETUP_NAME_SIZE];

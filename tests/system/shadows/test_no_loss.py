@@ -1,5 +1,6 @@
 """Aliases of users, a filter by pipe and a replay that bounces lose no accepted mail in a fire."""
 import smtplib
+import socket
 import socketserver
 import threading
 import time
@@ -11,7 +12,7 @@ from lib.lab import run
 from lib.shadows import ANNA, BORIS, CHEN, LATER
 from lib.wait import TIMEOUT_SECONDS, eventually
 
-DANA = "dana@shanghai.test"
+DANA, ERIK = "dana@shanghai.test", "erik@shanghai.test"
 pytestmark = pytest.mark.root
 
 
@@ -24,22 +25,35 @@ def send(ledger, port, to, owner):
 
 
 @pytest.mark.seconds(80)
-def test_mail_that_a_user_of_the_survivor_has_passed_on(sites, beijing, shanghai, cluster, ledger,
-                                                        full):
-    """local(8) delivers to Anna itself for Chen. For Dana it forwards under a new queue ID."""
+def test_mail_that_a_user_of_the_survivor_has_passed_on(sites, beijing, shanghai, cluster, lab,
+                                                        ledger, full):
+    """local(8) delivers to Anna itself for Chen. For Dana it forwards under a new queue ID.
+
+    The fire comes between Erik's own mailbox and Anna's, so that no note has her address.
+    """
+    never_greets = socket.create_server(("127.0.0.1", lab.port()))
+    lab.cleanups.append(never_greets.close)
+    beijing.postfix.settings["mailbox_transport_maps"] = (
+        f"inline:{{slow=lmtp:inet:127.0.0.1:{never_greets.getsockname()[1]}}}")
     for site in sites:
+        erik = f"{ERIK}, slow@beijing.test, {ANNA}" if site is beijing else f"{ERIK}, {ANNA}"
         site.postfix.services.append("local unix - n n - - local")
         site.postfix.settings |= {
             "mydestination": "beijing.test, shanghai.test", "local_recipient_maps": "",
             "mailbox_transport": "$default_transport",
-            "alias_maps": f"inline:{{chen={ANNA}, {{dana={DANA}, boris@elsewhere.test}}}}",
+            "alias_maps": f"inline:{{chen={ANNA}, {{dana={DANA}, boris@elsewhere.test}}, "
+                          f"{{erik={erik}}}}}",
             "virtual_alias_maps": f"inline:{{boris@elsewhere.test={BORIS}}}"}
-    shadows.start(sites, ledger, full, ANNA, BORIS, CHEN, DANA)
+    shadows.start(sites, ledger, full, ANNA, BORIS, CHEN, DANA, ERIK)
     copy_again = [shadows.stop_copying(user, to=shanghai) for user in (ANNA, BORIS)]
     for site in sites:
         ledger.client(ANNA).accepted.add(send(ledger, site.smtp_port, CHEN, ANNA))
         ledger.client(BORIS).accepted.add(send(ledger, site.smtp_port, DANA, BORIS))
     eventually(lambda: ledger.lost(beijing), equals=[])
+    cut_off = send(ledger, beijing.smtp_port, ERIK, ERIK)
+    eventually(lambda: cut_off in ledger.client(ERIK).reads(at=shanghai))
+    assert cut_off not in ledger.client(ANNA).reads(at=beijing)
+    ledger.client(ANNA).accepted.add(cut_off)
     delivered = time.time()
     eventually(lambda: cluster.reported_up_to("beijing") > delivered)  # the notes have travelled
 

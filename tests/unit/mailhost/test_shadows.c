@@ -128,6 +128,33 @@ static void a_replayed_message_is_searched_for_until_its_checks_are_used_up(void
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
 }
 
+static void a_delivery_by_local_is_repeated_if_its_end_is_not_known(void)
+{
+    struct shadow x = {.side = SIDE_PARTNER, .flags = SHADOW_TAKEN};
+    struct note none = {0}, stored = {.outcome = OUTCOME_STORED, .at_ms = FIRE_MS};
+    struct replay_facts f = {.has_user = true, .expands = true, .heard_ms = FIRE_MS};
+    CHECK_EQ(replay_plan(&x, &none, &f), REPLAY_SEND);
+    CHECK_EQ(replay_plan(&x, &stored, &f), REPLAY_SEND);
+    f.heard_ms += REPLAY_LATE_MS + 1; /* it has waited for another recipient since */
+    CHECK_EQ(replay_plan(&x, &stored, &f), REPLAY_SKIP);
+    f.heard_ms = FIRE_MS;
+    x.state = SHADOW_ENDED;
+    CHECK_EQ(replay_plan(&x, &stored, &f), REPLAY_SKIP);
+}
+
+static void only_a_domain_that_local_may_get_counts_as_local(void)
+{
+    struct local_domains d = {0};
+    CHECK(local_domains_have(&d, "anna@example.org"));
+    local_domains_take("local:mx1\nmx1, Example.org localhost\n", &d);
+    CHECK(local_domains_have(&d, "anna@example.org") && local_domains_have(&d, "root@localhost"));
+    CHECK(!local_domains_have(&d, "anna@example.org.uk") && !local_domains_have(&d, "anna@"));
+    local_domains_take("local:mx1\nmx1, hash:/etc/postfix/domains\n", &d);
+    CHECK(local_domains_have(&d, "anna@example.net"));
+    local_domains_take("lmtp:inet:mx1:24\nexample.org\n", &d);
+    CHECK(!local_domains_have(&d, "anna@example.org"));
+}
+
 static void only_an_operator_takes_vanished_mail_that_may_have_been_deleted(void)
 {
     struct shadow x = {.side = SIDE_PARTNER, .size = 1, .since_ms = FIRE_MS};
@@ -195,6 +222,8 @@ CHECK_MAIN
     RUN(a_replay_skips_only_what_is_safe);
     RUN(mail_that_reaches_the_old_home_after_a_failback_is_not_replayed);
     RUN(a_replayed_message_is_searched_for_until_its_checks_are_used_up);
+    RUN(a_delivery_by_local_is_repeated_if_its_end_is_not_known);
+    RUN(only_a_domain_that_local_may_get_counts_as_local);
     RUN(only_an_operator_takes_vanished_mail_that_may_have_been_deleted);
     RUN(an_unknown_or_unfinished_queue_file_is_refused_by_name);
     RUN(our_milter_becomes_the_last_one_of_each_service);
