@@ -288,6 +288,11 @@ static void add_routing(struct routing *r, const struct route_settings *now)
                      " {\n    %s = %s\n    port = %u\n  }\n}\n",
                      old ? "address" : "listen", own->address, MAP_LMTP_PORT);
     }
+    if (!old && !now->login_restarts) {
+        sentence_add(r->s,
+                     "# A login process with one client ignores the order to end its session.\n"
+                     "service imap-login {\n  restart_request_count = unlimited\n}\n");
+    }
     for (unsigned i = 0; i < ROUTE_PROTOCOLS; i++) {
         r->protocol = route_protocols[i];
         add_protocol(r, now);

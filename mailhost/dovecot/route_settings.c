@@ -1,6 +1,7 @@
 #include "mailhost/dovecot/route_settings.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -85,6 +86,9 @@ void route_settings_take(struct route_settings *s, const char *path, bool opens_
     s->no_tls |= strcmp(path, "ssl=no") == 0;
     s->asks_for_certificates |= strcmp(key, "ssl_verify_client_cert=yes") == 0;
     s->login_limits |= changes_login_limits(path);
+    s->login_restarts |= behind(path, "service/imap-login/restart_request_count=") != NULL &&
+                         strtoul(value, NULL, 10) > 1;
+    s->checks_quota |= strcmp(key, "lmtp_rcpt_check_quota=yes") == 0;
     s->static_userdb |= behind(path, "userdb/") != NULL && strcmp(key, "driver=static") == 0;
     if (behind(key, "auth_mechanisms=") != NULL) {
         take_mechanisms(s, value);
@@ -94,6 +98,8 @@ void route_settings_take(struct route_settings *s, const char *path, bool opens_
         text_format(s->deliveries_max, sizeof(s->deliveries_max), "%s", value);
     } else if (behind(path, "default_internal_group=") != NULL) {
         text_format(s->group, sizeof(s->group), "%s", value);
+    } else if (behind(path, "service/lmtp/user=") != NULL) {
+        text_format(s->lmtp_user, sizeof(s->lmtp_user), "%s", value);
     } else if (behind(path, "listen=") != NULL) {
         text_format(s->listen, sizeof(s->listen), "%s", value);
     }

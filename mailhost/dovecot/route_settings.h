@@ -20,6 +20,9 @@ struct route_settings { /* zeroed at first */
     } protocols[ROUTE_PROTOCOLS];
     bool no_tls, asks_for_certificates;
     bool login_limits;                  /* the administrator has changed the limits of imap-login */
+    bool login_restarts;                /* imap-login has a restart_request_count above 1 */
+    bool checks_quota;                  /* lmtp_rcpt_check_quota */
+    char lmtp_user[NAME_MAX_BYTES + 1]; /* of `service lmtp`; empty: root */
     bool static_userdb;                 /* such a userdb asks the passdbs whether a user exists */
     char mechanism[NAME_MAX_BYTES + 1]; /* one that gives a proxy no password */
     char deliveries_max[NAME_MAX_BYTES + 1];  /* empty: the default */

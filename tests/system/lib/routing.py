@@ -72,9 +72,8 @@ service anvil {{
 
 
 def with_many_logins(dovecot):
-    """`mailfeed configure` advises this."""
-    setting = {"2.3": "service_count = 0", "2.4": "restart_request_count = unlimited"}
-    return f"service imap-login {{\n  {setting[dovecot.version]}\n}}"
+    """`mailfeed configure` advises this for Dovecot 2.3."""
+    return "service imap-login {\n  service_count = 0\n}" if dovecot.version == "2.3" else ""
 
 
 def without_listener(dovecot):
