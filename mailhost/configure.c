@@ -22,6 +22,7 @@
 #include "mailhost/helper/doveadm_server.h"
 #include "mailhost/helper/kept.h"
 #include "mailhost/helper/map.h"
+#include "mailhost/lmtp_firewall.h"
 #include "mailhost/trial.h"
 
 #define USERS_TRIED_MAX 50u /* a list may begin with accounts that have no mail */
@@ -361,12 +362,11 @@ static enum status finish_routing(struct configure *c, enum configure_mode mode,
             "only the mail hosts in, set [routing] lmtp_clients = %s, and add its other clients.\n",
             MAP_LMTP_PORT, own, own);
     }
-    if (!c->before.routing.login_limits) {
+    lmtp_firewall_set(c->config, &c->before.routing);
+    if (!c->after.routing.login_limits) {
         printf(
             "WARNING: this Dovecot takes only 100 IMAP sessions with TLS, or of users who live "
-            "elsewhere. What to do: set %s in service imap-login.\n",
-            c->before.facts.version == 203 ? "service_count = 0"
-                                           : "restart_request_count = unlimited");
+            "elsewhere. What to do: set service_count = 0 in service imap-login.\n");
     }
     const struct trial_outcome *fault = &c->trial.outcome;
     if (configure_transport_again(c->config, e) != OK) {
@@ -592,6 +592,9 @@ static enum status install(struct configure *c, enum configure_mode mode, struct
             (void)reload(c, NULL); /* the first failure matters more */
         }
     }
+    if (s == OK && c->config->routes_n == 0 && (c->before.facts.traits & STORE_ROUTING) != 0) {
+        lmtp_firewall_remove();
+    }
     return s == OK && c->config->routes_n > 0 ? finish_routing(c, mode, e) : s;
 }
 
@@ -613,6 +616,7 @@ static enum status undo(struct configure *c, struct error *e)
     s = existed && dovecot_runs(c) ? reload(c, e) : OK;
     if (s == OK && map_mode(c->config) != MODE_UNKNOWN) {
         map_remove(c->config);
+        lmtp_firewall_remove();
         printf(
             "The map was removed. If Postfix delivers to port %u, check that Dovecot still "
             "listens there. Take [routing] hosts out of mailfeed.conf, and restart mailfeed.\n",

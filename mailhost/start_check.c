@@ -6,6 +6,7 @@
 #include "mailhost/dovecot/dovecot_settings.h"
 #include "mailhost/helper/doveadm_server.h"
 #include "mailhost/helper/map.h"
+#include "mailhost/lmtp_firewall.h"
 
 static void leave(struct doveadm_server *s)
 {
@@ -20,7 +21,7 @@ bool start_check_passes(const struct feed_config *config)
     s.config = config;
     s.fd = s.feed = -1;
     s.leave = leave;
-    if (config->routes_n == 0 || map_mode(config) != MODE_MANUAL ||
+    if (config->routes_n == 0 || map_mode(config) == MODE_UNKNOWN ||
         !doveadm_server_spawn(&s, WORDS("config", "-n"), STDOUT_FILENO, s.answer,
                               sizeof(s.answer))) {
         return true;
@@ -29,5 +30,8 @@ bool start_check_passes(const struct feed_config *config)
         dovecot_settings_take(&settings, line);
     }
     dovecot_settings_end(&settings);
-    return settings.has_kept;
+    if (settings.has_kept) {
+        lmtp_firewall_set(config, &settings.routing);
+    }
+    return settings.has_kept || map_mode(config) != MODE_MANUAL;
 }

@@ -20,6 +20,8 @@ foreach(unit mailquorumd.service mailquorumd-backup.service mailquorumd-backup.t
 endforeach()
 configure_file(packaging/systemd/dovecot-mailguard.conf.in ${PROJECT_BINARY_DIR}/packaging/mailguard.conf @ONLY)
 install(FILES ${PROJECT_BINARY_DIR}/packaging/mailguard.conf DESTINATION lib/systemd/system/dovecot.service.d)
+configure_file(packaging/systemd/nftables-mailquorum.conf.in ${PROJECT_BINARY_DIR}/packaging/lmtp.conf @ONLY)
+install(FILES ${PROJECT_BINARY_DIR}/packaging/lmtp.conf DESTINATION lib/systemd/system/nftables.service.d)
 # Debian 12 runs Postfix as postfix@-.service, and Debian 13 as postfix.service.
 configure_file(packaging/systemd/postfix-mailquorum.conf.in ${PROJECT_BINARY_DIR}/packaging/shadows.conf @ONLY)
 foreach(unit postfix@- postfix)

@@ -29,7 +29,7 @@ TEST=(clang llvm clang-format strace jq openssl procps iproute2 e2fsprogs system
       git nftables)
 PACKAGE=(build-essential debhelper po-debconf)
 DEMO=(dovecot-core dovecot-imapd dovecot-lmtpd dovecot-pop3d postfix haproxy python3 iproute2 jq
-      openssl procps)
+      openssl procps nftables)
 SERVERS=(dovecot-sieve dovecot-managesieved dovecot-submissiond dovecot-sqlite dovecot-ldap
          slapd isync prometheus chromium chromium-driver python3-selenium fonts-inter
          dnsmasq-base libfaketime rspamd tzdata postfix-sqlite opendkim) # of system tests

@@ -1,6 +1,7 @@
 #include "mailhost/base/feed_config.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <ini.h>
@@ -127,10 +128,11 @@ const struct setting feed_config_table[] = {
         "this mail host and those of its copies, each as STORE=NAME@ADDRESS: the name in "
         "the certificate of its Dovecot, and its IPv4 address. Run mailfeed configure after "
         "a change; default: this host does not route"),
-    SETTING_LIST("routing", "lmtp_clients", FEED, lmtp_clients, "",
-                 "IPv4 addresses that may deliver to port 24 besides the mail hosts. With this "
-                 "setting, a listener of your own at that port also defers all others. Run "
-                 "mailfeed configure after a change"),
+    SETTING_LIST(
+        "routing", "lmtp_clients", FEED, lmtp_clients, "",
+        "who else may deliver to port 24: IPv4 addresses besides the mail hosts, and local "
+        "accounts besides Postfix. With this setting, a listener of your own at that port "
+        "also defers all others. Run mailfeed configure after a change"),
     SETTING_STRING("routing", "ca", FEED, route_ca, "/etc/ssl/certs/ca-certificates.crt",
                    "the CAs with which Dovecot checks the certificates of these hosts (PEM)"),
     SETTING_BOOLEAN("routing", "nat", FEED, route_nat, "no",
@@ -240,6 +242,17 @@ bool feed_config_follows(const struct feed_config *c, const char *user)
 {
     return (c->users.n == 0 || matches(&c->users, user, 0)) &&
            !matches(&c->exclude_users, user, FNM_CASEFOLD);
+}
+
+bool feed_config_is_address(const char *item)
+{
+    return inet_pton(AF_INET, item, &(struct in_addr){0}) == 1;
+}
+
+/* The name of a host has a dot, and must not pass for an account. */
+static bool is_account_name(const char *item)
+{
+    return (isalpha((unsigned char)item[0]) || item[0] == '_') && strpbrk(item, ".:/#\"'") == NULL;
 }
 
 bool feed_config_is_important(const struct feed_config *c, const char *user)
@@ -358,9 +371,12 @@ static enum status check_routing(struct feed_config *c, struct error *e)
         }
     }
     for (unsigned i = 0; i < c->lmtp_clients.n; i++) {
-        if (inet_pton(AF_INET, c->lmtp_clients.items[i], &(struct in_addr){0}) != 1) {
-            return error_set(e, STATUS_INVALID, "[routing] lmtp_clients: '%s' is no IPv4 address",
-                             c->lmtp_clients.items[i]);
+        const char *item = c->lmtp_clients.items[i];
+        if (!feed_config_is_address(item) && !is_account_name(item)) {
+            return error_set(e, STATUS_INVALID,
+                             "[routing] lmtp_clients: '%s' is neither an IPv4 address nor the name "
+                             "of an account",
+                             item);
         }
     }
     enum status s = check_path("[routing] ca", c->route_ca, e);

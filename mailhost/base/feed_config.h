@@ -104,6 +104,8 @@ bool feed_config_follows(const struct feed_config *c, const char *user);
 /* NULL: [routing] hosts does not name this store. */
 const struct route_host *feed_config_route(const struct feed_config *c, const char *store);
 /* Does [copy] important_users name this user? */
+/* Is this item of [routing] lmtp_clients an address? Otherwise it names an account. */
+bool feed_config_is_address(const char *item);
 bool feed_config_is_important(const struct feed_config *c, const char *user);
 /* The prefix of the public namespace that counts as mail of this user. false: there is none. */
 bool feed_config_public(const struct feed_config *c, const char *user, char out[SETTING_ITEM_MAX]);

@@ -264,7 +264,9 @@ static enum status write_callers(const struct feed_config *c, struct error *e)
         add_caller(&t, c->routes[i].address);
     }
     for (unsigned i = 0; i < c->lmtp_clients.n; i++) {
-        add_caller(&t, c->lmtp_clients.items[i]);
+        if (feed_config_is_address(c->lmtp_clients.items[i])) {
+            add_caller(&t, c->lmtp_clients.items[i]);
+        }
     }
     fputs("\n", t.out);
 out:

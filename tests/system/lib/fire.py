@@ -52,8 +52,10 @@ class Fire:
             self._reserve_ports()
 
     def connect_all(self) -> None:
+        """The next lab must not meet the rule of `mailfeed configure` either."""
         for machine in list(self._burnt):
             self.connect(machine)
+        _nft("add table ip mailquorum\ndelete table ip mailquorum\n")
 
     def _reserve_ports(self) -> None:
         """Otherwise the kernel could give a dropped port to a connection of a living machine."""

@@ -1,7 +1,7 @@
 """At no socket that we open can a stranger store mail or learn a name.
 
 The test lists the sockets of a site that has all parts of the quickstart. A new kind of socket
-fails it. A local account tries each one, too. Only LMTP cannot tell it from Postfix.
+fails it. A local account tries each one, too.
 """
 import contextlib
 import os
@@ -24,6 +24,8 @@ UNFOLLOWED = "test-1@beijing.test"
 STRANGER, RELAY, LOCAL = "127.0.0.66", "127.0.0.67", "127.0.0.1"
 AS_LOCAL_ACCOUNT = ("setpriv", "--reuid=4711", "--regid=4711", "--clear-groups")
 CONNECT = "import socket, sys; socket.socket(socket.AF_UNIX).connect(sys.argv[1])"
+DIAL = ("import socket, sys; "
+        "socket.create_connection((sys.argv[1], 24), None, (sys.argv[2], 0)).recv(1)")
 PATHS = ("/serving", "/metrics", "/v1/users?match=a", f"/v1/mailboxes?user={ANNA}")
 LISTENER = re.compile(r"^(\S+) +LISTEN +\d+ +\d+ +(\S+) .*?pid=(\d+)", re.MULTILINE)
 pytestmark = [pytest.mark.root, pytest.mark.sanitized()]
@@ -82,6 +84,14 @@ def is_shut(site, source):
     return [code for code, _ in answers] == [451]
 
 
+def account_reaches(site, source, uid=4711):
+    """A program may dial from each address of its host, also from that of a mail host."""
+    done = run("setpriv", f"--reuid={uid}", "/usr/bin/python3", "-c", DIAL, site.dovecot.address,
+               source, code=None)
+    assert done.returncode == 0 or "ConnectionRefusedError" in done.stderr, done.stderr
+    return done.returncode == 0
+
+
 def start(sites, **more):
     sites.beijing.dovecot.version, sites.shanghai.dovecot.version = versions()[0], versions()[-1]
     sites.start(ANNA, BO, UNFOLLOWED, nodes=THREE_NODES, feed={"dovecot.exclude_users": "test-*"},
@@ -125,6 +135,12 @@ def test_each_socket_knows_its_caller(sites, beijing, shanghai, cluster, ledger)
     eventually(lambda: "\nmailquorum_up 1" in console.get("/metrics", {})[1])
 
     assert is_shut(beijing, STRANGER) and is_shut(shanghai, STRANGER)
+    assert not any(account_reaches(site, source) for site in sites
+                   for source in (LOCAL, beijing.address, shanghai.address))
+    run("nft", "flush", "ruleset")  # as after a boot
+    assert account_reaches(beijing, LOCAL)
+    run(beijing.feed.ours("mailfeed"), "check", beijing.feed.config_file)
+    assert not account_reaches(beijing, LOCAL)
     assert beijing.dovecot.number(ANNA, "messages") == shanghai.dovecot.number(BO, "messages") == 4
 
 
@@ -135,11 +151,12 @@ def test_port_24_takes_the_clients_that_root_names(sites, is_ours):
     start(sites, dovecot=routing.without_listener if is_ours else None, mode="observe")
     for site in sites:
         assert delivers(UNFOLLOWED, site, RELAY)[0] == (451 if is_ours else 250)
-        site.feed.settings["routing.lmtp_clients"] = RELAY
+        site.feed.settings["routing.lmtp_clients"] = f"{RELAY} www-data"
         site.feed.configure("--yes")
         eventually(lambda: [delivers(NOBODY, site, source)[0] for source in (STRANGER, RELAY)],
                    equals=[451, 550])
     sites.set_mode("manual")
     for site in sites:
         assert is_shut(site, STRANGER)
+        assert account_reaches(site, LOCAL, uid="www-data") and not account_reaches(site, LOCAL)
         assert delivers(ANNA, site, RELAY)[0] == delivers(BO, site, RELAY)[0] == 250
