@@ -57,6 +57,16 @@ static inline bool uuid_equal(const struct uuid *a, const struct uuid *b)
     return memcmp(a->bytes, b->bytes, sizeof(a->bytes)) == 0;
 }
 
+/* Bytes of another size give the zero UUID. */
+static inline struct uuid uuid_of(const uint8_t *data, size_t size)
+{
+    struct uuid u = {0};
+    if (size == sizeof(u.bytes)) {
+        memcpy(u.bytes, data, size);
+    }
+    return u;
+}
+
 static inline bool uuid_zero(const struct uuid *u)
 {
     static const struct uuid zero;

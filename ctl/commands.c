@@ -771,7 +771,9 @@ const struct command commands[] = {
      .summary = "accept deletions that are held",
      .text = "The messages go out of the record. Name a user, or with --store a mail store whose "
              "users have all lost mail on purpose. The copies then delete this mail, too, and keep "
-             "it for 7 days: see clusterctl undelete.",
+             "it for 7 days: see clusterctl undelete.\n\n"
+             "If the home has lost the INBOX of the named user, the command says that a new person "
+             "has this name. The old copy then goes to the kept mail, and no undelete brings it.",
      .args = "[USER]",
      .flags = {"store"},
      .marks = LEADER | DANGER,

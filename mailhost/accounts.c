@@ -8,17 +8,28 @@
 
 /* ---- decisions ---- */
 
-/* After its end is recorded, an account looks absent. */
+/* After its end is recorded, an account looks absent. The copy learns of an end only from the
+ * record, so the home tells an end also if the record has forgotten the user. */
 bool accounts_must_tell(const struct accounts_facts *f)
 {
-    return f->at_home && f->looked &&
-           (f->found == ACCOUNT_OPEN ? f->recorded != ACCOUNT_OPEN || f->wakes
-                                     : f->found == ACCOUNT_ENDED || f->recorded == ACCOUNT_OPEN);
+    if (!f->at_home || !f->looked || f->unsettled) {
+        return false;
+    }
+    if (f->found == ACCOUNT_ENDED || f->forgotten) {
+        return f->found == ACCOUNT_ENDED;
+    }
+    return f->has_news || (f->found == ACCOUNT_OPEN ? f->recorded != ACCOUNT_OPEN || f->wakes
+                                                    : f->recorded == ACCOUNT_OPEN);
 }
 
 enum accounts_work accounts_plan(const struct accounts_facts *f)
 {
     bool was_missing = f->looked && f->found != ACCOUNT_OPEN;
+    if (f->forgotten) {
+        return f->at_home && f->missing && (!was_missing || f->has_mail || accounts_must_tell(f))
+                   ? ACCOUNTS_LOOK_AT_FILES
+                   : ACCOUNTS_NOTHING;
+    }
     if (f->unsettled || accounts_must_tell(f) || f->missing != was_missing ||
         f->found == ACCOUNT_ENDED) {
         return ACCOUNTS_LOOK;
@@ -29,21 +40,58 @@ enum accounts_work accounts_plan(const struct accounts_facts *f)
     return f->recorded == ACCOUNT_ABSENT ? ACCOUNTS_LOOK_AT_FILES : ACCOUNTS_NOTHING;
 }
 
+struct uuid accounts_former_inbox(const struct uuid *recorded, const struct account_answer *found)
+{
+    return uuid_zero(recorded)                   ? found->lost
+           : uuid_equal(recorded, &found->inbox) ? (struct uuid){0}
+                                                 : *recorded;
+}
+
+/* With `inbox_replaced = delete` the administrator has accepted each new INBOX. */
+static struct uuid former_inbox(const struct accounts *a, const struct home_user *u)
+{
+    return u->account.found.state == ACCOUNT_OPEN &&
+                   a->homes->config->inbox_replaced == INBOX_REPLACED_HOLD
+               ? accounts_former_inbox(&u->account.inbox, &u->account.found)
+               : (struct uuid){0};
+}
+
+static bool has_news(const struct accounts *a, const struct home_user *u)
+{
+    const struct account_answer *found = &u->account.found;
+    struct uuid former = former_inbox(a, u);
+    if (found->state == ACCOUNT_OPEN) { /* an operator may have opened a closed user elsewhere */
+        return found->ended_ms > u->account.ended_ms ||
+               (!u->home.closed && !uuid_equal(&former, &u->account.inbox));
+    }
+    return found->written_ms != 0 && u->account.recorded == ACCOUNT_ABSENT &&
+           u->account.uncopied != UNCOPIED_AT_HOME;
+}
+
+static bool is_at_home(const struct accounts *a, const struct home_user *u)
+{
+    return strcmp(u->home.store, a->homes->config->store) == 0;
+}
+
 static struct accounts_facts facts_of(const struct accounts *a, const struct home_user *u)
 {
     const struct feed_user *listed = roster_find(a->roster, u->name);
     struct accounts_facts f = {
-        .at_home = strcmp(u->home.store, a->homes->config->store) == 0,
+        .at_home = is_at_home(a, u),
         .missing = listed == NULL || (int32_t)(listed->seen - *a->sweep) < 0 || listed->unknown > 0,
         .unsettled = !homes_settled(u, u->account.ended_ms),
         .wakes = u->home.unraised && !u->home.closed && !list_linked(&u->leave),
+        .forgotten = u->homeless || u->read_ms == 0,
+        .has_mail = !uuid_zero(&u->account.found.inbox),
+        .has_news = has_news(a, u),
         .looked = u->account.looked_ms != 0,
-        .found = u->account.found,
+        .found = (enum account_state)u->account.found.state,
         .recorded = u->account.recorded};
     if (!f.missing) {
         struct uuid inbox = feed_user_inbox(listed);
-        f.reported = listed->loaded && listed->clean_ms != 0 && !listed->inbox_replaced;
-        f.outdated = !uuid_equal(&inbox, &u->account.inbox) ||
+        f.reported = listed->inbox_replaced || (listed->loaded && listed->clean_ms != 0);
+        f.outdated = !uuid_equal(&inbox, &u->account.visited) ||
+                     listed->inbox_replaced != u->account.was_replaced ||
                      uv_now(a->homes->loop) >= u->account.looked_ms + ACCOUNTS_AGAIN_MS;
     }
     return f;
@@ -56,7 +104,7 @@ static void on_told(struct call *c)
     struct accounts *a = c->arg;
     const struct home_user *u = container_of(c, struct accounts_tell, call)->user;
     log_info("event=account.told user=%s account=%s status=%s", u->name,
-             words_account(u->account.found), status_name(c->status));
+             words_account(u->account.found.state), status_name(c->status));
     homes_ask(a->homes, u->name);
 }
 
@@ -71,16 +119,23 @@ static struct accounts_tell *free_tell(struct accounts *a)
     return NULL;
 }
 
-static void tell(struct accounts *a, struct home_user *u)
+/* forgotten: the user needs a home first. The end follows when the record has that. */
+static void tell(struct accounts *a, struct home_user *u, bool forgotten)
 {
     Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
     Mq__Account account = MQ__ACCOUNT__INIT;
+    const struct account_answer *found = &u->account.found;
     struct accounts_tell *t = free_tell(a);
-    account.state = u->account.found;
-    account.ended_ms = u->account.absent_ms;
+    struct uuid former = former_inbox(a, u);
+    account.state = found->state;
+    account.ended_ms = found->state == ACCOUNT_ENDED ? found->absent_ms : found->ended_ms;
+    account.inbox = (ProtobufCBinaryData){uuid_zero(&former) ? 0 : sizeof(former), former.bytes};
+    /* The feed's own time is exact. A report of the record may have missed a message. */
+    account.written_ms =
+        found->written_ms != 0 && a->question.reported_ms != 0 ? UINT64_MAX : found->written_ms;
     m.user = u->name;
     m.store = (char *)a->homes->config->store;
-    m.word = HOME_TELLS;
+    m.word = forgotten ? HOME_BEGINS : HOME_TELLS;
     m.account = &account;
     *t = (struct accounts_tell){{.done = on_told, .arg = a}, u};
     (void)user_record_confirm(&t->call, a->homes->uplink, &m);
@@ -102,17 +157,19 @@ static void on_looked(struct dsync *d)
         return;
     }
     memcpy(&answer, d->state.data, sizeof(answer));
-    u->account.found_ms = u->account.found == answer.state ? u->account.found_ms : uv_now(d->loop);
-    u->account.has_mail = answer.has_mail != 0;
-    u->account.found = (enum account_state)answer.state;
-    u->account.absent_ms = answer.absent_ms;
-    u->account.settled_ms = a->ended_ms;
-    u->account.inbox = a->inbox;
+    if (u->account.found.state != answer.state) {
+        u->account.found_ms = uv_now(d->loop);
+    }
+    a->recounts |= u->account.looked_ms == 0 || !uuid_equal(&u->account.found.inbox, &answer.inbox);
+    u->account.found = answer;
+    u->account.settled_ms = a->question.ended_ms;
+    u->account.visited = a->inbox;
+    u->account.was_replaced = a->question.replaced;
     u->account.looked_ms = uv_now(d->loop);
     struct accounts_facts f = facts_of(a, u);
     if (a->is_on && accounts_must_tell(&f) &&
         (f.found == ACCOUNT_OPEN || !a->world->nobody_listed)) {
-        tell(a, u);
+        tell(a, u, f.forgotten);
     }
     accounts_tick(a);
 }
@@ -123,17 +180,32 @@ static bool home_lives(const struct accounts *a, const struct home_user *u)
     if (list_linked(&u->move)) {
         return !u->fails_over;
     }
-    return u->account.found == ACCOUNT_ENDED &&
+    return u->account.found.state == ACCOUNT_ENDED &&
            uv_now(a->homes->loop) >= u->account.found_ms + ACCOUNTS_COPY_MS &&
            problem_find(a->homes->problems, PROBLEM_COPY_FEED, "") == NULL;
 }
 
+/* All messages of the user up to this time of the wall clock are in the record. 0: not known. */
+static uint64_t reported_ms(const struct accounts *a, const struct feed_user *listed)
+{
+    uint64_t ms = listed == NULL        ? 0
+                  : listed->unknown > 0 ? listed->clean_unknown_ms
+                                        : listed->clean_ms;
+    uv_update_time(a->homes->loop);
+    return ms != 0 ? clock_wall_ms(&clock_system) - (uv_now(a->homes->loop) - ms) : 0;
+}
+
 static void look(struct accounts *a, struct home_user *u)
 {
+    const struct feed_user *listed = roster_find(a->roster, u->name);
     struct accounts_facts f = facts_of(a, u);
     enum accounts_work work = accounts_plan(&f);
     struct account_question q = {.ended_ms = u->account.ended_ms,
+                                 .reported_ms = f.recorded == ACCOUNT_OPEN && !f.forgotten
+                                                    ? reported_ms(a, listed)
+                                                    : UINT64_MAX,
                                  .at_home = f.at_home,
+                                 .replaced = !f.missing && listed->inbox_replaced,
                                  .home_lives = !f.at_home && home_lives(a, u),
                                  .only_files = work == ACCOUNTS_LOOK_AT_FILES};
     bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes;
@@ -144,34 +216,112 @@ static void look(struct accounts *a, struct home_user *u)
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {
         a->user = u;
-        a->ended_ms = q.ended_ms;
-        a->inbox = f.missing ? (struct uuid){0} : feed_user_inbox(roster_find(a->roster, u->name));
+        a->question = q;
+        a->inbox = f.missing ? (struct uuid){0} : feed_user_inbox(listed);
         u->account.is_doubted = false;
     }
 }
 
+/* ---- accounts without a whole copy ---- */
+
+enum gap {
+    GAP_UNCOPIED, /* the account is absent, and some of its mail is at one site only */
+    GAP_RETURNED, /* it is open again, and the home lacks the INBOX from before */
+    GAP_UNKNOWN,  /* only the Dovecot of the copy lacks the name */
+    GAP_NONE
+};
+
+static enum gap gap_of(const struct accounts *a, const struct home_user *u)
+{
+    const struct feed_config *c = a->homes->config;
+    bool at_home = is_at_home(a, u), is_known = u->account.found.state == ACCOUNT_OPEN;
+    if (!a->copies || u->homeless || u->account.looked_ms == 0 ||
+        !(at_home || strcmp(u->home.store, c->copies[COPY_PARTNER].store) == 0 ||
+          strcmp(u->home.store, c->copies[COPY_THIRD].store) == 0)) {
+        return GAP_NONE;
+    }
+    if (u->account.recorded == ACCOUNT_ABSENT) {
+        return homes_lacks_inbox(u) || (at_home && u->account.uncopied != UNCOPIED_NONE)
+                   ? GAP_UNCOPIED
+                   : GAP_NONE;
+    }
+    if (u->account.recorded != ACCOUNT_OPEN) {
+        return GAP_NONE;
+    }
+    if (at_home) {
+        return is_known && homes_lacks_inbox(u) && !u->account.was_replaced ? GAP_RETURNED
+                                                                            : GAP_NONE;
+    }
+    bool lasts = uv_now(a->homes->loop) >= u->account.found_ms + ACCOUNTS_COPY_MS;
+    return !is_known && lasts && !u->home.closed ? GAP_UNKNOWN : GAP_NONE;
+}
+
+struct count {
+    const struct accounts *accounts;
+    uint64_t users[GAP_NONE + 1];
+    const struct home_user *one[GAP_NONE + 1];
+};
+
+static void count_user(void *arg, struct home_user *u)
+{
+    struct count *n = arg;
+    enum gap t = gap_of(n->accounts, u);
+    n->users[t]++;
+    n->one[t] = u;
+}
+
+/* The watch has no row of a removed user, so the record is asked for the named ones. */
+static void say_problems(struct accounts *a)
+{
+    static const char *const objects[] = {"", "returned", "unknown"};
+    static const enum problem_cause causes[] = {CAUSE_NONE, CAUSE_FORMER, CAUSE_UNSET};
+    struct count n = {.accounts = a};
+    a->recounts = false;
+    a->named = NULL;
+    a->count_ms = uv_now(a->homes->loop) + ACCOUNTS_COUNT_MS;
+    homes_each(a->homes, count_user, &n);
+    for (enum gap t = 0; t < GAP_NONE; t++) {
+        if (n.one[t] == NULL) {
+            problem_clear(a->homes->problems, PROBLEM_ABSENT, objects[t]);
+            continue;
+        }
+        a->named = n.one[t];
+        homes_ask(a->homes, a->named->name);
+        problem_raise(a->homes->problems, PROBLEM_ABSENT, objects[t], clock_wall_ms(&clock_system),
+                      &(struct problem_facts){.cause = causes[t],
+                                              .names = {a->named->name, a->named->name},
+                                              .numbers = {n.users[t]}});
+    }
+}
+
+/* ---- the owner ---- */
+
 void accounts_tick(struct accounts *a)
 {
     struct list *first;
+    if (a->is_on && uv_now(a->homes->loop) >= a->count_ms &&
+        (a->recounts || (a->named != NULL && a->named->homeless))) {
+        say_problems(a);
+    }
     while ((first = list_pop(&a->later)) != NULL) {
         list_push_front(&a->due, first);
     }
     while (a->is_on && *a->sweep != 0 && a->user == NULL && free_tell(a) != NULL &&
            (first = list_pop(&a->due)) != NULL) {
         struct home_user *u = container_of(first, struct home_user, account.due);
-        if (u->read_ms != 0 && !u->homeless && feed_config_follows(a->homes->config, u->name)) {
+        if ((u->read_ms != 0 || a->homes->watch.whole_ms != 0) &&
+            feed_config_follows(a->homes->config, u->name)) {
             look(a, u);
         }
     }
 }
 
-/* ---- the owner ---- */
-
 void accounts_touch(struct accounts *a, struct home_user *u)
 {
     struct accounts_facts f = facts_of(a, u);
-    if (f.unsettled || f.missing || f.recorded != ACCOUNT_OPEN || f.wakes ||
-        u->account.is_doubted) {
+    a->recounts |= a->named == u || f.recorded != ACCOUNT_OPEN || homes_has_former_inbox(u);
+    if (f.unsettled || f.missing || (f.looked && f.outdated) || f.recorded != ACCOUNT_OPEN ||
+        f.wakes || u->account.is_doubted) {
         list_remove(&u->account.due);
         list_push_front(&a->due, &u->account.due);
     } else if (!list_linked(&u->account.due)) {
@@ -206,6 +356,7 @@ static void say_public_owners(struct accounts *a)
 
 void accounts_swept(struct accounts *a)
 {
+    a->recounts = true;
     say_public_owners(a);
     homes_each(a->homes, add_user, a);
 }

@@ -4,6 +4,8 @@
  *   a sweep, a visit or the record -> accounts_plan() -> the helper looks at the account
  *   (mailhost/helper/account.h) -> the home tells the record what has changed
  *
+ * Dovecot cannot copy an absent account, so a problem names those that lack a whole copy.
+ *
  * One look runs at a time. After any failure the next sweep brings the user up again. */
 #ifndef MQ_MAILHOST_ACCOUNTS_H
 #define MQ_MAILHOST_ACCOUNTS_H
@@ -13,6 +15,7 @@
 #include "mailhost/mailbox/visit.h"
 
 #define ACCOUNTS_TELLS    16u    /* commands at the same time */
+#define ACCOUNTS_COUNT_MS 500u   /* between two counts, each of which reads all users */
 #define ACCOUNTS_COPY_MS  60000u /* a copy that has gone so long before a fire was only lost */
 #define ACCOUNTS_AGAIN_MS (24u * 3600 * 1000) /* the mail of a user may move to another directory */
 
@@ -34,9 +37,12 @@ struct accounts {
     bool copies;            /* false: only a user who is not open, or is doubted, gets a look */
     struct list due, later; /* later: due again at the next tick */
     struct dsync helper;
-    struct home_user *user; /* of the look under way; NULL: there is none */
-    uint64_t ended_ms;      /* as that look has it */
+    struct home_user *user;           /* of the look under way; NULL: there is none */
+    struct account_question question; /* of that look */
     struct uuid inbox;
+    const struct home_user *named; /* in the problem; NULL: there is none */
+    bool recounts;                 /* the problem may be out of date */
+    uint64_t count_ms;             /* it is not renewed before then */
     struct accounts_tell tells[ACCOUNTS_TELLS];
 };
 
@@ -56,13 +62,18 @@ struct accounts_facts {
     bool outdated;  /* the INBOX is another one than at the last look, or that look is old */
     bool unsettled; /* an account of this name has ended, and this store may still have its mail */
     bool wakes;     /* the user waits for a raise, and has no order */
+    bool forgotten; /* the record has no home of the user, as after `clusterctl user remove` */
+    bool has_mail;  /* at the last look */
+    bool has_news;  /* the record lacks an end, a lost INBOX or uncopied mail of that look */
     bool looked;
     enum account_state found, recorded;
 };
 enum accounts_work { ACCOUNTS_NOTHING, ACCOUNTS_LOOK_AT_FILES, ACCOUNTS_LOOK };
 
-/* Both are pure. */
+/* These are pure. */
 enum accounts_work accounts_plan(const struct accounts_facts *f);
 bool accounts_must_tell(const struct accounts_facts *f);
+/* The next Home.inbox of an open account. recorded: the present one. */
+struct uuid accounts_former_inbox(const struct uuid *recorded, const struct account_answer *found);
 
 #endif

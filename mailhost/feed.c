@@ -260,7 +260,10 @@ static void visit_unknown_user(struct feed *f, struct feed_user *u, const struct
 {
     f->counters.unknown_users++;
     user_gone(f, u);
-    u->seen_unknown = u->unknown == 0 ? u->seen : u->seen_unknown;
+    if (u->unknown == 0) {
+        u->seen_unknown = u->seen;
+        u->clean_unknown_ms = u->clean_ms;
+    }
     u->patient_until_ms = now_ms(f) + turn_patience_ms(++u->unknown);
     log_warn("event=feed.user_unknown user=%s why=\"%s\"", u->name, v->why);
     if (f->config.users_file[0] != '\0' && u->unnamed == 0 && u->seen != u->seen_unknown) {

@@ -94,7 +94,7 @@ void feed_copy_visits(struct feed *f, struct feed_user *u)
     u->visits_first = !u->loaded || u->forgotten;
     const struct home_user *known = homes_find(&f->homes, u->name);
     u->has_account = copies(f) && (f->level == 0 || f->level >= FEATURE_LEVEL_ACCOUNTS) &&
-                     known != NULL && !known->homeless && !u->home_elsewhere;
+                     known != NULL && !known->homeless;
 }
 
 /* resumed: this was the first visit of a user of resume.h. */

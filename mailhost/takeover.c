@@ -63,9 +63,9 @@ static bool is_absent(const struct takeover_user *u)
 {
     const struct takeover *t = u->takeover;
     const struct home_user *user = u->user;
-    return t->accounts->is_on && (u->unknown || user->account.found == ACCOUNT_ENDED) &&
+    return t->accounts->is_on && (u->unknown || user->account.found.state == ACCOUNT_ENDED) &&
            takeover_plan_absent(user->account.recorded != ACCOUNT_OPEN || user->home.unraised,
-                                t->accounts->world->nobody_listed, user->account.absent_ms,
+                                t->accounts->world->nobody_listed, user->account.found.absent_ms,
                                 user->automatic ? t->homes->place.lag_before_ms : 0);
 }
 
@@ -78,7 +78,7 @@ static bool is_switchover(const struct takeover_user *u)
 static bool declines(const struct takeover_user *u)
 {
     return u->facts.absent && is_switchover(u) && u->user->account.recorded != ACCOUNT_ENDED &&
-           !u->user->account.has_mail;
+           (homes_lacks_inbox(u->user) || u->user->account.uncopied == UNCOPIED_AT_HOME);
 }
 
 static void on_listed(struct child *c)
@@ -148,6 +148,14 @@ static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
     return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
 }
 
+/* The home has had no such INBOX, although it is too old to have missed a report. */
+static bool is_of_former_owner(const struct takeover_user *u, const Mq__Mailbox *m)
+{
+    return u->user->automatic && strcmp(m->name, "INBOX") == 0 &&
+           user_record_store(m, u->user->home.store) == NULL &&
+           m->uidvalidity * UINT64_C(1000) < u->takeover->homes->place.lag_before_ms;
+}
+
 static void note_uidvalidity(struct takeover_user *u, uint32_t known)
 {
     uint32_t above = uidvalidity_plan(clock_wall_ms(&clock_system) / 1000, known, u->generation);
@@ -157,6 +165,8 @@ static void note_uidvalidity(struct takeover_user *u, uint32_t known)
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct takeover_user *u = r->arg;
+    u->facts.former_inbox = u->user->fails_over && result->home != NULL &&
+                            result->home->account == ACCOUNT_OPEN && result->home->inbox.len > 0;
     for (size_t i = 0; i < result->n_mailboxes; i++) {
         const Mq__Mailbox *m = result->mailboxes[i];
         const Mq__StoreCursor *here = user_record_store(m, u->takeover->config->store);
@@ -168,6 +178,8 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         note_uidvalidity(u, m->uidvalidity);
         u->facts.recorded++;
         u->facts.behind |= is_behind(u, m, here);
+        u->facts.foreign_inbox |= b != NULL && is_of_former_owner(u, m);
+        u->facts.foreign_mail |= b != NULL && home == NULL && here != NULL && here->messages > 0;
         u->facts.reported += here != NULL;
         u->facts.found += here != NULL && b != NULL;
         for (size_t k = 0; b != NULL && k < m->n_stores; k++) {
@@ -279,11 +291,13 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
     struct takeover *t = u->takeover;
     enum problem_cause cause = end == TAKEOVER_NO_COPY  ? CAUSE_NO_COPY
                                : end == TAKEOVER_BEHIND ? CAUSE_BEHIND
+                               : end == TAKEOVER_FORMER ? CAUSE_FORMER
                                                         : CAUSE_NONE;
     log_warn("event=home.not_taken user=%s status=%s why=\"%s\"", u->user->name,
              status_name(cause != CAUSE_NONE ? STATUS_NOT_FOUND : status),
              cause == CAUSE_NO_COPY  ? "this store has none of the user's mailboxes"
              : cause == CAUSE_BEHIND ? "the copy was further behind than failover.max_lag"
+             : cause == CAUSE_FORMER ? "the copy may be the mail of a former owner of the name"
              : u->unknown            ? "Dovecot on this host does not know the user"
                                      : why[u->facts.step]);
     homes_ask(t->homes, u->user->name); /* the user may have been removed */

@@ -6,6 +6,11 @@ static bool lacks_copy(const struct takeover_facts *f)
     return f->listed == 0 ? f->recorded > 0 : f->reported > 0 && f->found == 0;
 }
 
+static bool may_be_of_former_owner(const struct takeover_facts *f)
+{
+    return f->former_inbox || (f->foreign_inbox && f->foreign_mail);
+}
+
 enum takeover_step takeover_plan(const struct takeover_facts *f)
 {
     if (f->step == TAKEOVER_CONFIRMS && !f->failed) {
@@ -23,11 +28,12 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
             return f->absent ? TAKEOVER_CONFIRMS : TAKEOVER_ASKS;
         case TAKEOVER_ASKS:
         case TAKEOVER_RAISES:
-            return lacks_copy(f)           ? TAKEOVER_NO_COPY
-                   : f->behind             ? TAKEOVER_BEHIND
-                   : f->raised < f->listed ? TAKEOVER_RAISES
-                   : f->listed > 0         ? TAKEOVER_SETTLES
-                                           : TAKEOVER_CONFIRMS;
+            return lacks_copy(f)               ? TAKEOVER_NO_COPY
+                   : may_be_of_former_owner(f) ? TAKEOVER_FORMER
+                   : f->behind                 ? TAKEOVER_BEHIND
+                   : f->raised < f->listed     ? TAKEOVER_RAISES
+                   : f->listed > 0             ? TAKEOVER_SETTLES
+                                               : TAKEOVER_CONFIRMS;
         case TAKEOVER_SETTLES:
             return TAKEOVER_CONFIRMS;
         default:

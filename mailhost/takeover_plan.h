@@ -11,10 +11,11 @@
  *
  * A user without a copy is not taken over, because a mail store that is not mounted looks the same.
  * The user waits, and `status` says so. The first mailbox in this store ends that. In an automatic
- * failover a user also waits if the copy was too far behind.
+ * failover a user also waits if the copy was too far behind. A copy that may be the mail of a
+ * former owner of the name is opened only by an order that names the user.
  *
  * An absent account goes from LISTS to CONFIRMS. All steps are repeated when it returns. In a
- * switchover it stays with its home, unless this store has its copy. */
+ * switchover it stays with its home, unless this store has all its mail. */
 #ifndef MQ_MAILHOST_TAKEOVER_PLAN_H
 #define MQ_MAILHOST_TAKEOVER_PLAN_H
 
@@ -40,14 +41,18 @@ enum takeover_step {
     TAKEOVER_FAILED,
     TAKEOVER_NO_COPY,
     TAKEOVER_BEHIND,
+    TAKEOVER_FORMER,
     TAKEOVER_WITHDRAWN
 };
 
 struct takeover_facts {
     enum takeover_step step; /* the one that has just ended */
     bool failed;
-    bool absent;             /* the account is absent, so Dovecot cannot list or raise it */
-    bool behind;             /* the copy was further behind than failover.max_lag */
+    bool absent;       /* the account is absent, so Dovecot cannot list or raise it */
+    bool behind;       /* the copy was further behind than failover.max_lag */
+    bool former_inbox; /* the record says that the home has lost the INBOX of this user alone */
+    bool foreign_inbox,
+        foreign_mail;        /* this store has an old INBOX, and mail, that the home lacks */
     bool withdrawn;          /* the record has another order by now, or the feed stops */
     uint32_t listed, raised; /* mailboxes of this store */
     /* Mailboxes of the record: all, those that this store has reported, and those of them that it

@@ -106,6 +106,9 @@ enum account_state {
     ACCOUNTS
 };
 
+/* Dovecot cannot copy an absent account. This says where it has mail that no other site has. */
+enum uncopied { UNCOPIED_NONE, UNCOPIED_AT_HOME, UNCOPIED_ELSEWHERE };
+
 /* The mail that a run of the copier carries. */
 enum mail_way {
     MAIL_TO_COPY,

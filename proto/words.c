@@ -68,6 +68,7 @@ static const char *const problem_ids[] = {
     [PROBLEM_EMERGENCY] = "MQ-EMERGENCY",
     [PROBLEM_PARTNER_QUEUE] = "MQ-SHADOW-WAITS",
     [PROBLEM_QUEUE_FORGEABLE] = "MQ-FEED-QUEUE-FORGEABLE",
+    [PROBLEM_ABSENT] = "MQ-COPY-ABSENT",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -92,6 +93,8 @@ static const char *const problem_ids[] = {
 #define MAKE_ROOM                                                                                 \
     "enlarge this disk, or make room there. Kept mail goes only at the end of [copy] retention. " \
     "If it has grown suddenly, look for an attack before you shorten that"
+#define FOR_A_NEW_PERSON(user) \
+    "If a new person has the name: clusterctl held release " user " --plan"
 #define CONFIGURE "run mailfeed configure on that host"
 #define HANDOVER_AGAIN                                                                           \
     "see what else clusterctl status -v finds. The feed tries again, each time later, up to 10 " \
@@ -160,8 +163,8 @@ static const struct problem_row {
     {PROBLEM_INBOX_REPLACED, CAUSE_NONE,
      "the INBOX is gone or was replaced. Perhaps the mail store is not mounted. Nothing of this "
      "user is reported as deleted",
-     "mount the mail store. If its disk is lost: clusterctl repair STORE --plan. For a new "
-     "person under this name, or mail that you have moved, see docs/messages.md first"},
+     "mount the mail store. If its disk is lost: clusterctl repair STORE --plan. If only this "
+     "user's mail is lost: clusterctl repair USER --plan. " FOR_A_NEW_PERSON("USER")},
     {PROBLEM_UNASSIGNED, CAUSE_NONE,
      "%u {user has|users have} no shard, so {its|their} mail is not recorded{:|; one is} %n",
      "clusterctl user assign %n SHARD"},
@@ -305,7 +308,7 @@ static const struct problem_row {
      "different mailboxes",
      "look whether the mail store of the home is mounted. If its disk is lost, or after a "
      "failover: clusterctl "
-     "repair USER --plan. For a new person under an old name, see docs/copying.md"},
+     "repair USER --plan. " FOR_A_NEW_PERSON("USER")},
     {PROBLEM_COPY, CAUSE_OF_COPY(MAIL_END_SAME_STORAGE),
      "the mail exists only once: the host of store %n sees the same files as this one",
      "give each site a storage of its own. Two hosts that mount the same one are one mail store"},
@@ -395,7 +398,7 @@ static const struct problem_row {
      "Dovecot accepts a certificate with a wrong name from the host of store %n", CONFIGURE},
     {PROBLEM_PROXY, CAUSE_NONE, "mail cannot be passed on to the host of store %n: %n",
      "that host needs port 24 open, and a certificate with its name in [routing] hosts. Dovecot's "
-     "log on this host says what has failed"},
+     "log on this host says what has failed. After a change of Dovecot, run mailfeed configure"},
     {PROBLEM_PROXY, CAUSE_NO_IMAP,
      "logins cannot be passed on to the host of store %n, which offers no STARTTLS at port 143: %n",
      "open the ports 143, 110, 587 and 4190 between the mail hosts, also if clients use others"},
@@ -436,6 +439,23 @@ static const struct problem_row {
      "behind than failover.max_lag",
      "see what is missing, and open the user: clusterctl failover --user %n --plan. Or wait for "
      "the old home"},
+    {PROBLEM_TAKEOVER, CAUSE_FORMER,
+     "%u {user waits|users wait} for this store to become the home. The copy of %n may be the mail "
+     "of a former owner of this name",
+     "if it is the same person: clusterctl failover --user %n --plan. " FOR_A_NEW_PERSON("%n")},
+    {PROBLEM_ABSENT, CAUSE_NONE,
+     "%u disabled {account has|accounts have} mail at one site only, because Dovecot cannot copy "
+     "an account that it does not know{:|; one is} %n",
+     "let the user databases of both sites know %n until clusterctl status is OK. If nobody needs "
+     "that mail, remove its directory at the home"},
+    {PROBLEM_ABSENT, CAUSE_FORMER,
+     "%u {account is|accounts are} enabled again, but this store lacks the mail from before{:|; "
+     "one is} %n",
+     "if it is the same person: clusterctl repair %n --plan. " FOR_A_NEW_PERSON("%n")},
+    {PROBLEM_ABSENT, CAUSE_UNSET,
+     "%u {user has|users have} no copy here, because only the Dovecot of the home knows {the "
+     "name:|the names; one is} %n",
+     "give both sites the same user database, or add %n to that of this host"},
     {PROBLEM_CLOSED, CAUSE_NONE,
      "%u {user has|users have} no mail. A failover has closed this store for them, and the next "
      "home "
@@ -473,6 +493,11 @@ static const struct problem_row {
     {PROBLEM_PROBE_USER, CAUSE_NONE,
      "logins and deliveries are not probed, because the probe user cannot be used: %n",
      "check the account of [probe] user, and that the feed can read [probe] password_file"},
+    {PROBLEM_PROBE_USER, CAUSE_UNSET,
+     "this host would take no users in a failover, because it cannot prove that it could serve "
+     "them: %n",
+     "the log of Dovecot there has the reason. If logins and deliveries work, give the feed a "
+     "[probe] user (docs/failover.md)"},
     {PROBLEM_SERVING_PORT, CAUSE_NONE,
      "load balancers take this host for dead, because the feed cannot listen at %n",
      "the log of mailfeed has the reason. Free this port, or change [routing] serving"},

@@ -81,6 +81,7 @@ enum problem_kind {
     PROBLEM_EMERGENCY,
     PROBLEM_PARTNER_QUEUE,   /* mail waits at a silent partner */
     PROBLEM_QUEUE_FORGEABLE, /* any local account can write into the log of Postfix */
+    PROBLEM_ABSENT,          /* the mail of an absent account is at one site only */
     PROBLEM_KINDS
 };
 
@@ -121,6 +122,7 @@ enum problem_cause {
     CAUSE_LOGIN,           /* of a probe, as the next two */
     CAUSE_DELIVERY,
     CAUSE_SMTP,
+    CAUSE_FORMER,   /* some mail may be that of a former owner of the name */
     CAUSE_COPY = 64 /* and above: see CAUSE_OF_COPY() */
 };
 /* end: the enum mail_end with which the copying of a user has failed. */

@@ -21,7 +21,10 @@
  *   tell     the home says what has become of the account. The record forgets the mailboxes of an
  *            absent user, and does not count that user. Such a user moves without a raise, which
  *            then follows at the return: the home is its own next home for that. The next home of
- *            a switchover tells only that it has no copy, which ends the order
+ *            a switchover tells only that it has no copy, which ends the order.
+ *            The row keeps the INBOX of an absent user, and whether some mail has no copy. Of an
+ *            open user it keeps an INBOX that the home has lost. A new person may have the name
+ *            then, so only a repair or a failover that names this user opens that mail
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
@@ -109,6 +112,8 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64
                          .account = owner.home.account,
                          .ended_ms = owner.home.ended_ms,
                          .absences = owner.home.absences,
+                         .inbox = owner.home.inbox,
+                         .uncopied = owner.home.uncopied != 0 ? UNCOPIED_ELSEWHERE : UNCOPIED_NONE,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
     }
@@ -198,7 +203,10 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
         return a->rows->failed;
     }
     const struct home *h = &owner.home;
-    if (c->repair == REPAIR_NONE && is_ordered(h, store, c->planned && store != h->store)) {
+    bool same_person = c->repair == REPAIR_NONE && !c->planned && store != h->store &&
+                       h->account == ACCOUNT_OPEN && !uuid_zero(&h->inbox);
+    if (c->repair == REPAIR_NONE && !same_person &&
+        is_ordered(h, store, c->planned && store != h->store)) {
         return OK; /* a repeated command */
     }
     if (c->generation != h->generation || c->repair >= REPAIRS ||
@@ -211,6 +219,7 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
     if (c->repair_store[0] != '\0' && repair_store(a, c->repair_store) == 0) {
         return apply_refuse(a, REFUSAL_STORE_UNKNOWN);
     }
+    owner.home.inbox = same_person ? (struct uuid){0} : h->inbox;
     order(a, user, &owner, store, c);
     return OK;
 }
@@ -350,13 +359,55 @@ enum status apply_home_move(struct apply *a, const Mq__HomeMove *c)
     return a->rows->failed;
 }
 
+/* Notes in owner->home what must outlive the user's mailboxes. Returns when the home last reported
+ * one of them. */
+static uint64_t sum_up_mail(struct apply *a, struct owner_row *owner)
+{
+    struct home *h = &owner->home;
+    struct key k = key_u32(owner->number);
+    struct bytes key, value;
+    struct mailbox_row m;
+    struct uuid inbox = {0};
+    uint64_t messages = 0, reported_ms = 0;
+    rows_flush(a->rows);
+    while (rows_seek(a->rows, TABLE_MAILBOX, key_bytes(&k), &key, &value) && key.size > 4 &&
+           get_be32(key.data) == owner->number && mailbox_row_decode(key, value, &m) == OK) {
+        k = key_mailbox(owner->number, m.guid);
+        k.data[k.size++] = 0; /* the lowest key behind this mailbox */
+        messages += m.current.messages;
+        for (const struct cursor_row *c = m.cursors; c < m.cursors + m.cursor_count; c++) {
+            bool is_home = c->store == h->store;
+            if (h->uncopied != UNCOPIED_AT_HOME &&
+                (c->sole_messages + c->diverged > 0 || (is_home && c->in_progress))) {
+                h->uncopied = is_home ? UNCOPIED_AT_HOME : UNCOPIED_ELSEWHERE;
+            }
+            reported_ms = is_home && c->reported_ms > reported_ms ? c->reported_ms : reported_ms;
+            if (is_home && m.name_size == strlen("INBOX") &&
+                memcmp(m.name, "INBOX", m.name_size) == 0) {
+                inbox = uuid_of(m.guid, sizeof(m.guid));
+            }
+        }
+    }
+    h->inbox = uuid_zero(&h->inbox) && messages > 0 ? inbox : h->inbox;
+    return reported_ms;
+}
+
 /* A command drops only so many mailboxes. So the feed repeats it until the state has changed. */
 static void tell_account(struct apply *a, const char *user, const Mq__Account *c)
 {
     struct owner_row owner;
     uint64_t now_ms = a->rows->system.time_ms;
-    (void)apply_owner_get(a, apply_text(user), &owner);
+    if (!apply_owner_get(a, apply_text(user), &owner)) {
+        return;
+    }
     bool leaves = owner.home.account == ACCOUNT_OPEN && c->state != ACCOUNT_OPEN;
+    if (c->state != ACCOUNT_ABSENT) {
+        owner.home.inbox = uuid_of(c->inbox.data, c->inbox.len);
+        owner.home.uncopied = UNCOPIED_NONE;
+    } else if (c->written_ms > (leaves ? sum_up_mail(a, &owner) : 0)) {
+        owner.home.uncopied = UNCOPIED_AT_HOME;
+    }
+    apply_owner_put(a, apply_text(user), &owner);
     if (leaves) {
         (void)apply_user_drop_mailboxes(a, owner.number, user);
     }
@@ -367,7 +418,7 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
     uint64_t ended_ms = c->ended_ms < now_ms ? c->ended_ms : now_ms;
     h.account = (uint8_t)c->state;
     h.absences += leaves && h.absences < UINT32_MAX;
-    h.ended_ms = c->state == ACCOUNT_ENDED && ended_ms > h.ended_ms ? ended_ms : h.ended_ms;
+    h.ended_ms = ended_ms > h.ended_ms ? ended_ms : h.ended_ms;
     h.repair = c->state == ACCOUNT_OPEN ? h.repair : REPAIR_NONE;
     if (c->state == ACCOUNT_OPEN && h.unraised && h.next == 0) {
         h.next = h.store;
@@ -466,7 +517,7 @@ static enum status follow_home(struct apply *a, struct bytes user, struct owner_
         Mq__HomeSet repair = MQ__HOME_SET__INIT;
         repair.repair = REPAIR_RESTORE;
         repair.repair_store = c->repair_store;
-        if (h.repair == REPAIR_NONE && may_repair(&h)) {
+        if (h.repair == REPAIR_NONE && may_repair(&h) && uuid_zero(&h.inbox)) {
             order(a, user, owner, h.store, &repair);
         }
         return OK;

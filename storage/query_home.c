@@ -34,6 +34,10 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->ended_ms = row->ended_ms;
         h->absences = row->absences;
         h->unraised = row->unraised;
+        h->uncopied = row->uncopied;
+        if (!uuid_zero(&row->inbox)) {
+            h->inbox = query_data(q, (struct bytes){row->inbox.bytes, sizeof(row->inbox)});
+        }
         h->undelete = row->undelete.since_ms != 0 ? query_alloc(q, sizeof(*h->undelete)) : NULL;
     }
     if (h != NULL && h->undelete != NULL) {

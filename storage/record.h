@@ -190,6 +190,8 @@ struct home {
     uint64_t ended_ms;        /* mail of the name from before this time is another person's */
     uint32_t absences;        /* how often the record has forgotten the mailboxes for that */
     bool unraised;            /* the user was absent when the store became the home */
+    struct uuid inbox;        /* see Home.inbox in proto/api.proto; zero: none */
+    uint8_t uncopied;         /* enum uncopied of proto/states.h */
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -225,7 +227,7 @@ struct owner_row {
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (173u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (190u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */

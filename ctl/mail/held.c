@@ -1,7 +1,9 @@
 /* clusterctl held list: the mail that stores have lost by accident, and that the record keeps until
  * somebody has looked.
  *
- * clusterctl held release [USER] accepts the loss, for a user or for all users of a store. */
+ * clusterctl held release [USER] accepts the loss, for a user or for all users of a store. A new
+ * person under an old name looks like such an accident, unless the feeds have seen the name vanish.
+ * So for a named user whose INBOX the home has lost, the command ends the old account. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -9,6 +11,8 @@
 #include "ctl/client/burst.h"
 #include "ctl/client/page.h"
 #include "ctl/client/plan.h"
+#include "ctl/mail/home.h"
+#include "proto/states.h"
 
 #define HELD_MAX   1000000u
 #define PLAN_LINES 20u
@@ -20,12 +24,23 @@ struct held_mailbox {
     char user[256];
 };
 
+/* The owner whom a name may have had before. */
+struct former {
+    const char *user; /* borrowed */
+    char home[NAME_SIZE];
+    bool exists;       /* the name has, or had, an INBOX that the home lacks */
+    uint32_t absences; /* Home.absences */
+    uint64_t ended_ms; /* mail from before this time is the former owner's */
+    uint64_t messages, mailboxes;
+};
+
 struct held {
     struct screen *s;        /* NULL: no rows */
     struct buffer list;      /* holds `of` */
     struct held_mailbox *of; /* by shard and user */
     size_t n, users;
     uint64_t messages;
+    struct former former;
 };
 
 static const struct column columns[] = {
@@ -108,6 +123,98 @@ enum status run_held_list(struct ctl *c)
     return status;
 }
 
+/* ---- a former owner ---- */
+
+static const Mq__StoreCursor *cursor_of(const Mq__Mailbox *m, const char *store)
+{
+    for (size_t i = 0; i < m->n_stores; i++) {
+        if (m->stores[i]->present && strcmp(m->stores[i]->store, store) == 0) {
+            return m->stores[i];
+        }
+    }
+    return NULL;
+}
+
+/* A failover replays the mail from after ended_ms to the new person, and none from before. The new
+ * INBOX has that time as its UIDVALIDITY. Without one, all reported mail is old. */
+static enum status former_find(struct ctl *c, struct former *f)
+{
+    Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
+    Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &body);
+    struct pages p = {.c = c, .user = f->user, .query = &query};
+    uint64_t began_ms = 0, reported_ms = 0;
+    body.user = (char *)(uintptr_t)f->user;
+    while (pages_next(&p) && p.page->home != NULL) {
+        const Mq__Home *h = p.page->home;
+        struct uuid lost = uuid_of(h->inbox.data, h->inbox.len);
+        snprintf(f->home, sizeof(f->home), "%s", h->store);
+        f->absences = h->absences;
+        f->exists |= h->account == ACCOUNT_OPEN && !uuid_zero(&lost);
+        reported_ms = h->since_ms > reported_ms ? h->since_ms : reported_ms;
+        for (size_t i = 0; i < p.page->n_mailboxes; i++) {
+            const Mq__Mailbox *m = p.page->mailboxes[i];
+            const Mq__StoreCursor *home = cursor_of(m, h->store);
+            struct uuid guid = uuid_of(m->guid.data, m->guid.len);
+            bool is_inbox = strcmp(m->name, "INBOX") == 0;
+            f->exists |= is_inbox && home == NULL && h->account == ACCOUNT_OPEN;
+            f->mailboxes++;
+            if (is_inbox && home != NULL && !uuid_equal(&guid, &lost)) {
+                began_ms = m->uidvalidity * UINT64_C(1000);
+            } else {
+                f->messages += m->messages;
+            }
+            if (home != NULL && home->reported_ms > reported_ms) {
+                reported_ms = home->reported_ms;
+            }
+        }
+    }
+    f->ended_ms = began_ms != 0 ? began_ms : reported_ms;
+    return pages_end(&p);
+}
+
+static void former_plan(struct plan *p, const struct former *f)
+{
+    plan_add_text(p, f->user);
+    plan_add_number(p, f->absences);
+    screen_set(p->s, "users", json_u64(1));
+    screen_set(p->s, "mailboxes", json_u64(f->mailboxes));
+    screen_set(p->s, "messages", json_u64(f->messages));
+    screen_summary(p->s, "%s: a new person has this name, and gets none of the old mail (up to %s)",
+                   p->name, COUNT(f->messages, "message", "messages"));
+    screen_note(p->s,
+                "the old copy goes to the kept mail, and expires there. No undelete brings it "
+                "back. The mail at the home stays");
+    screen_note(p->s, "if it is the same person, stop here: clusterctl repair %s --plan",
+                text_word(f->user, "USER"));
+}
+
+/* Each command drops only some mailboxes, and the last one counts an absence. */
+static enum status former_end(struct plan *p, const struct former *f)
+{
+    Mq__Account account = MQ__ACCOUNT__INIT;
+    Mq__HomeConfirm body = MQ__HOME_CONFIRM__INIT;
+    Mq__Command command = COMMAND_OF(HOME_CONFIRM, home_confirm, &body);
+    account.state = ACCOUNT_ENDED;
+    account.ended_ms = f->ended_ms;
+    body.user = (char *)(uintptr_t)f->user;
+    body.store = (char *)(uintptr_t)f->home;
+    body.word = HOME_TELLS;
+    body.account = &account;
+    screen_summary(p->s, "the account of the former owner of %s has ended", p->name);
+    for (uint64_t tries = 0; tries <= f->mailboxes; tries++) {
+        struct burst b = {.c = p->c};
+        struct former now = {.user = f->user};
+        (void)burst_add(&b, f->user, BURST_BY_USER, &command.base);
+        if (burst_end(&b) != OK || former_find(p->c, &now) != OK) {
+            return p->c->error.status;
+        }
+        if (now.absences != f->absences) {
+            return OK;
+        }
+    }
+    return ctl_refuse(p->c, STATUS_BUSY, "the account has not ended yet. Repeat the command");
+}
+
 /* ---- release ---- */
 
 static void show_users(const struct held *h, struct screen *s)
@@ -133,6 +240,14 @@ static enum status release_make(struct plan *p, void *arg)
     struct held *h = arg;
     if (ctl_each_shard(p->c, read_shard, h) != OK) {
         return p->c->error.status;
+    }
+    h->former.user = p->c->arguments.args[0];
+    if (h->n == 0 && h->former.user != NULL && former_find(p->c, &h->former) != OK) {
+        return p->c->error.status;
+    }
+    if (h->former.exists) {
+        former_plan(p, &h->former);
+        return OK;
     }
     if (h->n == 0) {
         return ctl_refuse(p->c, STATUS_NOT_FOUND, "no deletion of %s is held", p->name);
@@ -166,6 +281,9 @@ static enum status release_apply(struct plan *p, void *arg)
     Mq__MailboxAttributes body = MQ__MAILBOX_ATTRIBUTES__INIT;
     Mq__Command command = COMMAND_OF(MAILBOX_ATTRIBUTES, mailbox_attributes, &body);
     struct burst b = {.c = p->c};
+    if (h->former.exists) {
+        return former_end(p, &h->former);
+    }
     body.release = true;
     for (struct held_mailbox *x = h->of; b.status == OK && x < h->of + h->n; x++) {
         body.user = x->user;

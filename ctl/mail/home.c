@@ -45,6 +45,8 @@ static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
     u->since_ms = h->since_ms;
     u->repair = h->repair;
     u->account = h->account;
+    u->uncopied = h->account == ACCOUNT_ABSENT && h->uncopied != UNCOPIED_NONE;
+    u->has_former_inbox = h->account == ACCOUNT_OPEN && h->inbox.len > 0;
     u->repair_ms = h->repair_ms;
     u->undeletes = h->repair != REPAIR_NONE && undelete_decode(h->undelete).since_ms != 0;
     u->mailboxes = from->mailboxes;
@@ -203,6 +205,12 @@ enum status run_home_show(struct ctl *c)
                            ? "the account is absent: Dovecot does not know the name. Its copy stays"
                            : "the account has ended or was renamed: its name and its mail have "
                              "gone at the home");
+    }
+    if (u.uncopied) {
+        screen_line(s, "some of its mail is at one site only, until Dovecot knows the name again");
+    }
+    if (u.has_former_inbox) {
+        screen_line(s, "the home lacks the INBOX that this name had. It may be another person's");
     }
     if (u.repair != 0) {
         screen_line(s, "%s %s is under way for this user%s%s", u.undeletes ? "an" : "a",

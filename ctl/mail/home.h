@@ -23,11 +23,13 @@ struct subject {
     char home[NAME_SIZE], next[NAME_SIZE]; /* empty: none */
     char repair_store[NAME_SIZE];          /* empty: the partner */
     uint64_t generation, since_ms, repair_ms;
-    char site[NAME_SIZE]; /* where the user belongs */
-    uint32_t stage;       /* enum move_stage */
-    uint32_t repair;      /* enum repair */
-    uint32_t account;     /* enum account_state */
-    bool undeletes;       /* that is what the repair is for */
+    char site[NAME_SIZE];  /* where the user belongs */
+    uint32_t stage;        /* enum move_stage */
+    uint32_t repair;       /* enum repair */
+    uint32_t account;      /* enum account_state */
+    bool uncopied;         /* the account is absent, and has mail at one site only */
+    bool has_former_inbox; /* the home lacks it, and it may be another person's */
+    bool undeletes;        /* that is what the repair is for */
     uint64_t mailboxes, messages, held, damaged;
     struct holding of[STORES_SHOWN];
     unsigned stores;

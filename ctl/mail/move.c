@@ -609,8 +609,9 @@ static void conclude(const struct move *m, uint64_t took_ms, struct screen *s)
     buffer_clear(&s->lines); /* they were true before the move */
     screen_set(s, "users_left", json_count(m->left));
     if (m->uncopied > 0) {
-        screen_line(s, "%s no copy at the other store, and did not move. See clusterctl home list",
-                    COUNT(m->uncopied, "absent account has", "absent accounts have"));
+        screen_line(
+            s, "%s no whole copy at the other store, and did not move. See clusterctl home list",
+            COUNT(m->uncopied, "absent account has", "absent accounts have"));
     }
     if (m->left > 0) {
         s->severity = SEVERITY_YELLOW;

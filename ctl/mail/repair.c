@@ -195,6 +195,9 @@ static const char *obstacle(const struct repairs *m, const struct holding *copy,
     if (copy->mailboxes == 0) {
         return "the user has no copy";
     }
+    if (u->has_former_inbox && m->store != NULL) {
+        return "a new person may have this name. If it is the same one, repair this user by name";
+    }
     if (u->undeletes) {
         return "an undelete is under way. Wait until clusterctl copy status no longer shows it";
     }
@@ -326,8 +329,8 @@ static enum status describe_repair(struct repairs *m, struct screen *s)
                          "image, its deleted mail returns. Then use clusterctl copy seed");
     if (m->emptied > 0) {
         screen_note(s,
-                    "the INBOX of %s may be gone at home, and all mail of the copy comes back. Do "
-                    "not repair a name that a new person has got: see docs/copying.md",
+                    "the INBOX of %s may be gone at home, and all mail of the copy comes back. If "
+                    "a new person has such a name, use clusterctl held release USER instead",
                     COUNT(m->emptied, "user", "users"));
     }
     return OK;

@@ -27,6 +27,7 @@ struct user {
     uint64_t generation;
     uint32_t home_inbox, copy_inbox; /* UIDVALIDITY: of one without a copy, and of one with */
     uint32_t removed_inbox;          /* the same of one that went with its user */
+    bool has_former_inbox;           /* as in struct subject */
 };
 
 struct counts { /* messages since the moment */
@@ -119,7 +120,7 @@ static void take_inbox(struct user *u, const Mq__Mailbox *m)
 
 static bool is_replaced(const struct user *u)
 {
-    return u->copy_inbox != 0 && u->copy_inbox <= u->home_inbox;
+    return u->has_former_inbox || (u->copy_inbox != 0 && u->copy_inbox <= u->home_inbox);
 }
 
 static bool was_removed(const struct user *u)
@@ -160,6 +161,7 @@ static enum status read_folders(void *arg, size_t number, Mq__QueryResult *first
         }
         snprintf(u->home, sizeof(u->home), "%s", h->store);
         u->generation = h->generation;
+        u->has_former_inbox = h->account == ACCOUNT_OPEN && h->inbox.len > 0;
         for (size_t i = 0; i < p.page->n_mailboxes && p.status == OK; i++) {
             const Mq__Mailbox *m = p.page->mailboxes[i];
             struct folder f = {.user = u,

@@ -386,7 +386,9 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a)
 static void follow_order(struct homes *h, struct home_user *u, const Mq__Home *row,
                          const struct homes_plan *p)
 {
-    u->not_before_ms = u->automatic && row->stage == MOVE_FORCED ? 0 : u->not_before_ms;
+    bool is_forced_anew =
+        row->stage == MOVE_FORCED && (u->automatic || u->move_generation != row->generation + 1);
+    u->not_before_ms = is_forced_anew ? 0 : u->not_before_ms;
     u->move_generation = row->generation + 1;
     u->gave_up = p->disputed && p->home.closed && strcmp(row->store, h->config->store) == 0;
     if (!p->moves_here && !p->leaves) {
@@ -420,6 +422,8 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     u->account.recorded = row->account < ACCOUNTS ? (enum account_state)row->account : ACCOUNT_OPEN;
     u->account.ended_ms = row->ended_ms;
     u->account.absences = row->absences;
+    u->account.inbox = uuid_of(row->inbox.data, row->inbox.len);
+    u->account.uncopied = (enum uncopied)row->uncopied;
     u->read_ms = read_ms;
     u->homeless = false;
     u->home = p.home;
@@ -512,14 +516,15 @@ void homes_ask(struct homes *h, const char *user)
 static void watch_next(struct homes *h);
 
 /* The partner can bring any number of names into the record. So the table takes only users whom
- * this host knows, or who move here. */
+ * this host knows, who move here, or whose copy should be here although Dovecot lacks the name. */
 static bool take_page(struct homes *h, const Mq__QueryResult *r)
 {
     for (size_t i = 0; i < r->n_homes; i++) {
         const Mq__Home *row = r->homes[i];
         if (!doveadm_user_valid(row->user) ||
             (strcmp(row->next, h->config->store) != 0 && find(h, row->user) == NULL &&
-             !h->has_user(h->arg, row->user))) {
+             !h->has_user(h->arg, row->user) &&
+             (row->account != ACCOUNT_ABSENT || row->inbox.len == 0))) {
             continue;
         }
         struct home_user *u = find_or_add(h, row->user);

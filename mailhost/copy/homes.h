@@ -21,7 +21,7 @@
 #include "mailhost/base/problem.h"
 #include "mailhost/cluster/call.h"
 #include "mailhost/copy/state_file.h"
-#include "mailhost/helper/doveadm_command.h"
+#include "mailhost/helper/dsync_order.h"
 #include "proto/pair.h"
 #include "proto/revoked.h"
 
@@ -65,17 +65,18 @@ struct home_user {
     uint64_t reclaim_ms; /* for mailhost/reclaim.h: the next try */
     unsigned failures;
     struct {                         /* for mailhost/accounts.h */
-        enum account_state recorded; /* these three are as in the record */
+        enum account_state recorded; /* these five are as in the record */
         uint64_t ended_ms;
         uint32_t absences;
-        enum account_state found; /* by the last look of the helper, as absent_ms */
-        uint64_t absent_ms;
-        bool has_mail;
-        uint64_t found_ms;   /* since when the looks find that */
-        uint64_t looked_ms;  /* 0: there was no look */
-        uint64_t settled_ms; /* ended_ms at that look */
-        struct uuid inbox;   /* as the roster had it then */
-        bool is_doubted;     /* a takeover has not found the user */
+        struct uuid inbox;
+        enum uncopied uncopied;
+        struct account_answer found; /* by the last look of the helper */
+        uint64_t found_ms;           /* since when the looks find that state */
+        uint64_t looked_ms;          /* 0: there was no look */
+        uint64_t settled_ms;         /* ended_ms at that look */
+        struct uuid visited;         /* the INBOX, as the roster had it then */
+        bool was_replaced;           /* the same */
+        bool is_doubted;             /* a takeover has not found the user */
         struct list due;
     } account;
     struct { /* for mailhost/routes.h */
@@ -190,6 +191,16 @@ static inline bool homes_synced(const struct homes *h, const struct home_user *u
 static inline bool homes_settled(const struct home_user *u, uint64_t ended_ms)
 {
     return ended_ms <= u->account.settled_ms;
+}
+/* The name is in use, and the home lacks an INBOX that it had. That may be another person's. */
+static inline bool homes_has_former_inbox(const struct home_user *u)
+{
+    return u->account.recorded == ACCOUNT_OPEN && !uuid_zero(&u->account.inbox);
+}
+/* Does this store lack the mail of an absent account, as far as the last look knows? */
+static inline bool homes_lacks_inbox(const struct home_user *u)
+{
+    return !uuid_zero(&u->account.inbox) && !uuid_equal(&u->account.inbox, &u->account.found.inbox);
 }
 /* True while a shard of this store's users does not answer: nobody should wait for the record. */
 bool homes_alone(const struct homes *h);

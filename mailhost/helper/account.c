@@ -12,7 +12,7 @@
 
 #include "base/clock.h"
 #include "base/text.h"
-#include "mailhost/helper/account_note.h"
+#include "mailhost/helper/account_files.h"
 #include "mailhost/helper/kept.h"
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
@@ -176,57 +176,71 @@ static bool follow_end(struct look *l, const struct account_question *q)
     }
     bool retired = places || l->noted.state == NOTE_RETIRED;
     l->noted = (struct account_note){.state = retired ? NOTE_RETIRED : NOTE_LIVES,
-                                     .since_ms = q->ended_ms};
+                                     .since_ms = q->ended_ms,
+                                     .ended_ms = q->ended_ms};
     return (account_note_write(l->notes, l->dovecot->user, &l->noted) || cannot_note(l)) &&
            (!places || l->now.state == NOTE_NONE || account_note_ask_inbox(l->dovecot, &l->now));
 }
 
-static bool has_directory_of_before(const struct account_note *n, uint64_t before_ms)
-{
-    struct statx st = {0};
-    return statx(AT_FDCWD, n->sign, 0, STATX_BTIME, &st) == 0 &&
-           (uint64_t)st.stx_btime.tv_sec * 1000 <= before_ms;
-}
+struct sample { /* of the other users on this host */
+    unsigned whole, lost;
+};
 
-/* A repair brings back the mail of the others, so a directory that is new counts as lost, too. */
-static bool most_have_lost_their_mail(struct look *l)
+/* A repair brings back the mail of the others. So a directory counts as lost, too, if it was made
+ * after before_ms. Without that time it must be the noted one. */
+static struct sample sample_others(struct look *l, uint64_t before_ms)
 {
     struct account_note other;
-    unsigned whole = 0, lost = 0;
+    struct sample n = {0};
     DIR *d = fdopendir(openat(l->notes, ".", DIRECTORY));
     const struct dirent *e;
-    while (d != NULL && whole + lost < ACCOUNT_SAMPLE_MAX && (e = readdir(d)) != NULL) {
+    while (d != NULL && n.whole + n.lost < ACCOUNT_SAMPLE_MAX && (e = readdir(d)) != NULL) {
         account_note_read(l->notes, e->d_name, &other);
         if (other.state != NOTE_LIVES || uuid_zero(&other.inbox) || other.absent_ms != 0 ||
-            other.since_ms > l->noted.absent_ms || strcmp(e->d_name, l->dovecot->user) == 0) {
+            (before_ms != 0 && other.since_ms > before_ms) ||
+            strcmp(e->d_name, l->dovecot->user) == 0) {
             continue;
         }
-        if (has_directory_of_before(&other, l->noted.absent_ms)) {
-            whole++;
+        if (before_ms != 0 ? account_birth_ms(other.sign) <= before_ms
+                           : account_identity(other.sign) == other.identity) {
+            n.whole++;
         } else {
-            lost += dovecot_may_know(l->dovecot, e->d_name);
+            n.lost += dovecot_may_know(l->dovecot, e->d_name);
         }
     }
     if (d != NULL) {
         closedir(d);
     }
-    return lost > whole;
+    return n;
 }
 
 static bool has_gone(const struct account_note *n)
 {
-    return access(n->sign, F_OK) != 0 && errno == ENOENT;
+    return access(n->moved[0] != '\0' ? n->moved : n->sign, F_OK) != 0 && errno == ENOENT;
+}
+
+/* A renamed account that is still disabled has only its former name, so that name keeps it. */
+static bool has_left(const struct look *l)
+{
+    char name[USER_NAME_MAX + 1];
+    const struct account_note *n = &l->noted;
+    return has_gone(n) || (n->moved[0] != '\0' && find_other_name(l, &n->inbox, name));
 }
 
 /* The user is absent, or has just come back. */
 static bool judge_absence(struct look *l)
 {
     struct account_note *n = &l->noted;
-    bool lacks = l->now.state == NOTE_NONE ? has_gone(n) : !uuid_equal(&l->now.inbox, &n->inbox);
+    if (l->now.state == NOTE_NONE && !uuid_zero(&n->inbox) && has_gone(n) &&
+        account_files_find(n, l->dovecot->user)) {
+        (void)account_note_write(l->notes, l->dovecot->user, n);
+    }
+    bool lacks = l->now.state == NOTE_NONE ? has_left(l) : !uuid_equal(&l->now.inbox, &n->inbox);
     if (uuid_zero(&n->inbox) || !lacks || account_mount(n->sign) != n->mount) {
         return true;
     }
-    if (most_have_lost_their_mail(l)) {
+    struct sample others = sample_others(l, n->absent_ms);
+    if (others.lost > others.whole) {
         n->inbox = (struct uuid){0};
     } else if (retire(l, false)) {
         n->state = NOTE_GONE;
@@ -330,7 +344,8 @@ static bool note_user(struct look *l)
     }
     bool same = n->places_n > 0 && (uuid_zero(&now->inbox) || uuid_equal(&now->inbox, &n->inbox));
     bool moved =
-        !uuid_zero(&now->inbox) && (strcmp(now->sign, n->sign) != 0 || now->mount != n->mount);
+        !uuid_zero(&now->inbox) &&
+        (strcmp(now->sign, n->sign) != 0 || now->mount != n->mount || now->identity != n->identity);
     if (same && !moved && n->absent_ms == 0) {
         return true;
     }
@@ -342,10 +357,27 @@ static bool note_user(struct look *l)
     uint64_t now_ms = clock_wall_ms(&clock_system);
     now->state = NOTE_LIVES;
     now->absent_ms = 0;
+    now->moved[0] = '\0';
+    now->ended_ms = n->ended_ms;
+    if (n->state == NOTE_NONE && account_birth_ms(now->sign) < now_ms) {
+        now_ms = account_birth_ms(now->sign); /* it may be the copy of a former owner */
+    }
     now->since_ms = same || n->since_ms > now_ms ? n->since_ms : now_ms;
     *n = *now;
     (void)account_note_write(l->notes, l->dovecot->user, n);
     return true;
+}
+
+/* A new person under an old name looks like an accident to this user alone. */
+static bool has_lost_inbox_alone(struct look *l)
+{
+    const struct account_note *n = &l->noted;
+    if (n->state != NOTE_LIVES || l->now.state != NOTE_LIVES || l->now.mount != n->mount ||
+        l->now.identity == n->identity || uuid_equal(&l->now.inbox, &n->inbox)) {
+        return false;
+    }
+    struct sample others = sample_others(l, 0);
+    return others.whole > others.lost;
 }
 
 /* ---- the tasks ---- */
@@ -364,6 +396,10 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (n->state != NOTE_NONE && n->since_ms < q->ended_ms && !follow_end(l, q)) {
         return false;
     }
+    if (n->state != NOTE_NONE && n->ended_ms < q->ended_ms) {
+        n->ended_ms = q->ended_ms;
+        (void)account_note_write(l->notes, l->dovecot->user, n);
+    }
     if (n->state == NOTE_LIVES && !known && n->absent_ms == 0) {
         uint64_t now_ms = clock_wall_ms(&clock_system);
         n->absent_ms = now_ms > n->since_ms ? now_ms : n->since_ms + 1;
@@ -379,11 +415,13 @@ static bool look_at(struct look *l, const struct account_question *q)
             return cannot_note(l);
         }
     }
-    if (!known || (n->state == NOTE_GONE && !uuid_equal(&l->now.inbox, &n->inbox))) {
+    if (!known || q->replaced || (n->state == NOTE_GONE && !uuid_equal(&l->now.inbox, &n->inbox))) {
         return true;
     }
     welcome(l);
-    n->since_ms = n->state == NOTE_NONE ? q->ended_ms : n->since_ms;
+    if (n->state == NOTE_NONE) {
+        n->since_ms = n->ended_ms = q->ended_ms;
+    }
     return note_user(l);
 }
 
@@ -391,17 +429,27 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
 {
     static struct look l;
     const struct account_note *n = &l.noted;
+    const struct account_question *q = &o->account;
     look_open(&l, s, o);
     (void)flock(l.notes, LOCK_EX);
     account_note_read(l.notes, s->user, &l.noted);
-    bool unchanged = o->account.only_files && n->state == NOTE_LIVES && n->absent_ms != 0 &&
-                     (uuid_zero(&n->inbox) || !has_gone(n));
-    bool done = unchanged || look_at(&l, &o->account);
+    bool unchanged = q->only_files && n->state == NOTE_LIVES && n->absent_ms != 0 &&
+                     (uuid_zero(&n->inbox) || !has_left(&l));
+    bool done = unchanged || look_at(&l, q);
     *out = (struct account_answer){.absent_ms = n->absent_ms,
-                                   .has_mail = !uuid_zero(&n->inbox) && !has_gone(n),
+                                   .ended_ms = n->ended_ms,
                                    .state = n->state == NOTE_GONE      ? ACCOUNT_ENDED
                                             : l.now.state == NOTE_NONE ? ACCOUNT_ABSENT
                                                                        : ACCOUNT_OPEN};
+    if (!q->replaced && !has_gone(n)) {
+        out->inbox = n->inbox;
+    } else if (done && q->replaced && has_lost_inbox_alone(&l)) {
+        out->lost = n->inbox;
+    }
+    if (done && q->at_home && out->state == ACCOUNT_ABSENT) {
+        out->written_ms = account_files_written_ms(
+            n, q->reported_ms < n->absent_ms ? q->reported_ms : n->absent_ms);
+    }
     look_close(&l);
     return done;
 }

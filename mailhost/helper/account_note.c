@@ -9,9 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "base/text.h"
 
 #define NEW_NOTE ".new"
+#define MOVED    "moved "
 
 /* ---- the file ---- */
 
@@ -36,12 +38,21 @@ void account_note_read(int directory, const char *name, struct account_note *out
     out->absent_ms = strtoull(at, &at, 10);
     out->owner = (unsigned)strtoul(at, &at, 10);
     out->mount = (unsigned)strtoul(at, &at, 10);
-    if (at[0] != ' ' || !uuid_parse(at + 1, &out->inbox) || !read_path(in, out->sign)) {
-        *out = (struct account_note){0};
+    at += strspn(at, " ");
+    bool is_whole = uuid_parse(strsep(&at, " "), &out->inbox) && read_path(in, out->sign);
+    if (at != NULL) {
+        out->ended_ms = strtoull(at, &at, 10);
+        out->identity = strtoull(at, &at, 10);
     }
-    while (out->state != NOTE_NONE && out->places_n < ACCOUNT_PLACES_MAX &&
-           read_path(in, out->places[out->places_n])) {
-        out->places_n++;
+    while (is_whole && read_path(in, line)) {
+        if (strncmp(line, MOVED, strlen(MOVED)) == 0) {
+            text_format(out->moved, PATH_MAX, "%s", line + strlen(MOVED));
+        } else if (out->places_n < ACCOUNT_PLACES_MAX) {
+            text_format(out->places[out->places_n++], PATH_MAX, "%s", line);
+        }
+    }
+    if (!is_whole) {
+        *out = (struct account_note){0};
     }
     fclose(in);
 }
@@ -51,12 +62,14 @@ bool account_note_write(int directory, const char *name, const struct account_no
     char guid[UUID_TEXT_SIZE];
     int fd = openat(directory, NEW_NOTE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     uuid_format(&n->inbox, guid);
-    bool written = dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s\n%s\n", n->state, n->since_ms,
-                           n->absent_ms, n->owner, n->mount, guid, n->sign) > 0;
+    bool written = dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s %" PRIu64 " %" PRIu64 "\n%s\n",
+                           n->state, n->since_ms, n->absent_ms, n->owner, n->mount, guid,
+                           n->ended_ms, n->identity, n->sign) > 0;
     for (unsigned i = 0; written && i < n->places_n; i++) {
         written = dprintf(fd, "%s\n", n->places[i]) > 0;
     }
-    written = written && fsync(fd) == 0 && renameat(directory, NEW_NOTE, directory, name) == 0 &&
+    written = written && (n->moved[0] == '\0' || dprintf(fd, MOVED "%s\n", n->moved) > 0) &&
+              fsync(fd) == 0 && renameat(directory, NEW_NOTE, directory, name) == 0 &&
               fsync(directory) == 0;
     close(fd);
     return written;
@@ -80,6 +93,25 @@ unsigned account_mount(const char *path)
     return mount;
 }
 
+/* A file system gives the inode of a removed directory to the next one, so its birth counts. */
+uint64_t account_identity(const char *path)
+{
+    struct statx st = {0};
+    if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &st) != 0) {
+        return 0;
+    }
+    uint64_t facts[] = {st.stx_ino, (uint64_t)st.stx_btime.tv_sec, st.stx_btime.tv_nsec};
+    return hash_bytes(HASH_START, facts, sizeof(facts)) | 1;
+}
+
+uint64_t account_birth_ms(const char *path)
+{
+    struct statx st = {0};
+    return statx(AT_FDCWD, path, 0, STATX_BTIME, &st) == 0
+               ? (uint64_t)st.stx_btime.tv_sec * 1000 + st.stx_btime.tv_nsec / 1000000
+               : UINT64_MAX;
+}
+
 static bool is_path(const char *path)
 {
     return path != NULL && path[0] == '/' && path[1] != '\0' && strchr(path, '\n') == NULL &&
@@ -100,7 +132,8 @@ bool account_note_ask_inbox(struct doveadm_server *s, struct account_note *n)
                     strcmp(basename(path), "dbox-Mails") == 0 ? "" : "/cur");
     }
     n->mount = account_mount(n->sign);
-    if (access(n->sign, F_OK) != 0) {
+    n->identity = account_identity(n->sign);
+    if (n->identity == 0) {
         return true;
     }
     const char *name = doveadm_server_list(s, "guid", NULL) ? doveadm_server_value(s) : NULL;

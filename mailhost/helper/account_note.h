@@ -4,7 +4,8 @@
  *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID    a link whose text is the last name of this account
  *
  * The GUID of its INBOX identifies an account. The first line of a note has the numbers of the
- * struct and the GUID. Then come `sign` and the places, one on each line. The functions block. */
+ * struct and the GUID. Then come `sign`, the places and `moved`, one on each line. The functions
+ * block. */
 #ifndef MQ_MAILHOST_HELPER_ACCOUNT_NOTE_H
 #define MQ_MAILHOST_HELPER_ACCOUNT_NOTE_H
 
@@ -25,12 +26,15 @@ struct account_note {
     unsigned state;      /* enum note_state */
     uint64_t since_ms;   /* wall clock; since when this account has the name */
     uint64_t absent_ms;  /* since when Dovecot does not know the name; 0: it does */
+    uint64_t ended_ms;   /* the last end of this name that the record has had */
+    uint64_t identity;   /* account_identity() of `sign` */
     unsigned owner;      /* the uid of the mail */
     unsigned mount;      /* account_mount() of `sign` */
     struct uuid inbox;   /* zero: the user has no INBOX here */
     char sign[PATH_MAX]; /* a directory that exists as long as the INBOX does */
     unsigned places_n;
     char places[ACCOUNT_PLACES_MAX][PATH_MAX]; /* directories that belong to this account alone */
+    char moved[PATH_MAX]; /* where `sign` is since a rename of the absent account; or empty */
 };
 
 /* A file that is missing or damaged gives NOTE_NONE. */
@@ -44,5 +48,11 @@ bool account_note_ask_places(struct doveadm_server *s, const char *prefix, struc
 /* Returns the length of the part of `path` at which its file system is mounted. A disk that is not
  * mounted gives a shorter one. Numbers of devices would change with a boot. */
 unsigned account_mount(const char *path);
+/* A number that a directory keeps when it is renamed, and that no later directory gets. 0: the
+ * directory does not exist. */
+uint64_t account_identity(const char *path);
+/* When the directory was made, by the wall clock. 0: the file system does not say. UINT64_MAX: the
+ * directory does not exist. */
+uint64_t account_birth_ms(const char *path);
 
 #endif

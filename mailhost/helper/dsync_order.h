@@ -79,16 +79,21 @@ struct dsync_mailbox {
 };
 
 struct account_question {
-    uint64_t ended_ms; /* as the record has it */
+    uint64_t ended_ms;    /* as the record has it */
+    uint64_t reported_ms; /* wall clock. The record has all messages up to then; 0: not known */
     uint8_t at_home;
+    uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */
     uint8_t home_lives; /* at another store, so mail that has gone here ends no account */
     uint8_t only_files; /* Dovecot is not asked while the mail of an absent user is still there */
 };
 
 struct account_answer {
-    uint64_t absent_ms; /* wall clock. 0: the user is not absent, or this host has never had it */
-    uint32_t has_mail;  /* this store has the INBOX that the helper has noted */
-    uint32_t state;     /* enum account_state */
+    uint64_t absent_ms;  /* wall clock. 0: the user is not absent, or this host has never had it */
+    uint64_t ended_ms;   /* the last end of this name that a record has had */
+    uint64_t written_ms; /* of an absent user at home: its newest message after reported_ms; or 0 */
+    struct uuid inbox;   /* the one that the helper has noted; zero: this store lacks it */
+    struct uuid lost; /* with `replaced`: the noted INBOX, if most other users still have theirs */
+    uint32_t state;   /* enum account_state */
 };
 
 struct dsync_order {

@@ -98,6 +98,7 @@ struct feed_user {
     unsigned failures;         /* in a row */
     unsigned unknown;          /* visits in a row for which Dovecot had no such user */
     uint32_t seen_unknown;     /* `seen` after the first of these */
+    uint64_t clean_unknown_ms; /* clean_ms at that time */
     /* After a failure. A person's touch and signs of recovery (sweep.h) end it earlier. */
     uint64_t patient_until_ms;
     unsigned left_over_n;      /* visits in a row that got no further with a mailbox */
@@ -111,7 +112,7 @@ struct feed_user {
     struct ask_lease lease;
     bool leads;          /* the record follows this store, so the user is at home here */
     bool home_elsewhere; /* as the file of the homes says (mailhost/copy/homes.h) */
-    bool has_account;    /* mailhost/accounts.h tells the record if Dovecot has no such user */
+    bool has_account;    /* mailhost/accounts.h takes over if Dovecot has no such user */
     /* A digest of its mailboxes in the last sweep, and the one for which it was copied without a
      * report. 0: it has no mailbox. */
     uint64_t listed, listed_copied;

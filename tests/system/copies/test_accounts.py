@@ -2,10 +2,13 @@
 
 failover/accounts has the same around a fire.
 """
+import re
 import shutil
 
 import pytest
 
+from lib import shadows
+from lib.dovecot import with_indexes_apart
 from lib.wait import eventually
 
 USERS = [f"user{n}@beijing.test" for n in range(6)]
@@ -176,3 +179,112 @@ def test_an_absent_account_whose_copy_is_lost_stays_at_its_home(sites, beijing, 
     add(sites, *USERS[:2])
     eventually(lambda: ledger.lost(beijing), equals=[])
     sites.wait_until_equal(*USERS)
+
+
+def without_copy(cluster):
+    """How many disabled accounts have mail at one site only, as `status` says."""
+    text = cluster.findings().get("MQ-COPY-ABSENT", {"text": "0 disabled"})["text"]
+    return int(re.search(r"(\d+) disabled", text)[1])
+
+
+@pytest.mark.seconds(150)
+def test_status_counts_each_disabled_account_without_a_whole_copy(sites, beijing, shanghai, cluster,
+                                                                  ledger, seed):
+    whole, behind, unreported, connected = USERS[:4]
+    start(sites, ledger, dovecot=with_indexes_apart if seed % 2 else None)
+    remove(sites, whole)
+    wait_for_sweeps(beijing)
+    assert without_copy(cluster) == 0
+
+    print("Only the user database of the copy lacks a name.")
+    shanghai.dovecot.remove_user(USERS[5])
+    eventually(lambda: USERS[5] in cluster.findings()["MQ-COPY-ABSENT"]["text"], seconds=90)
+    shanghai.dovecot.add_user(USERS[5])
+    eventually(cluster.says_all_mail_is_twice)
+
+    print("The copy of one account fails. Another one gets mail while the feed is down.")
+    copy_again = shadows.stop_copying(behind, to=shanghai)
+    ledger.client(behind).gets_mail_by_lmtp(at=beijing)
+    eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+    remove(sites, behind)
+    copy_again()
+    eventually(lambda: without_copy(cluster), equals=1)
+    beijing.feed.stop()
+    ledger.client(unreported).gets_mail_by_lmtp(at=beijing)
+    for site in sites:
+        site.dovecot.remove_user(unreported)
+    eventually(lambda: beijing.dovecot.adm(f"user {unreported}", code=67) is not None)
+    beijing.feed.start()
+    eventually(lambda: without_copy(cluster), equals=2)
+
+    print("A session outlives its account, and saves a message.")
+    with ledger.client(connected).imap(beijing) as imap:
+        remove(sites, connected)
+        ledger.client(connected).appends_in(imap)
+    eventually(lambda: without_copy(cluster), equals=3)
+
+    print("A switchover leaves these accounts where their mail is. The advice cures them.")
+    cluster.ctl("switchover beijing --old-host-is-off test --confirm beijing --reason test")
+    assert [cluster.home_of(user) for user in USERS[:4]] == ["shanghai", *["beijing"] * 3]
+    add(sites, *USERS[1:4])
+    sites.wait_until_equal(*OTHERS)
+    eventually(cluster.says_all_mail_is_twice)
+
+    print("Shanghai gets a new mail host, which has never seen the name of a disabled account.")
+    cluster.ctl(f"switchover {' '.join([whole, *USERS[4:]])} --to beijing --old-host-is-off test "
+                f"--confirm {whole} --reason test")
+    shanghai.feed.stop()
+    for directory in (*shanghai.dovecot.homes.iterdir(), shanghai.dovecot.kept / ".accounts",
+                      shanghai.feed.settings["feed.state_directory"]):
+        shutil.rmtree(directory)
+    shanghai.feed.start()
+    eventually(lambda: without_copy(cluster), equals=1)
+    add(sites, whole)
+    sites.wait_until_equal(*USERS)
+    eventually(cluster.says_all_mail_is_twice)
+    assert ledger.lost(shanghai) == []
+
+
+@pytest.mark.seconds(70)
+def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijing, shanghai,
+                                                                   cluster, ledger):
+    renamed, removed, hasty, given = USERS[:4]
+    new_name = "married@beijing.test"
+    start(sites, ledger)
+
+    print("A disabled account is renamed, and stays disabled.")
+    copy = (shanghai.dovecot.home(renamed) / "Maildir").stat().st_ino
+    remove(sites, renamed, removed)
+    beijing.dovecot.home(renamed).rename(beijing.dovecot.home(new_name))
+    wait_for_sweeps(beijing)
+    assert (ended(shanghai), without_copy(cluster)) == ([], 0)
+    add(sites, new_name)
+    sites.wait_until_equal(new_name)
+    wait_until(sites, renamed, "ended")
+    assert (shanghai.dovecot.home(new_name) / "Maildir").stat().st_ino == copy
+
+    print("The record forgets two users before the feed has seen their mail go.")
+    beijing.feed.stop()
+    for site in sites:
+        site.dovecot.remove_user(hasty)
+    for user in (removed, hasty):
+        cluster.change(f"user remove {user}", confirm=user)
+        eventually(lambda: shutil.rmtree(beijing.dovecot.home(user)), equals=None)
+    beijing.feed.start()
+    eventually(lambda: {path.parts[-3] for path in ended(shanghai)}, equals={removed, hasty})
+
+    print("A name goes to a new person at once. That looks like an accident of this user.")
+    for user in (renamed, removed, hasty, given):
+        ledger.forget(user)
+    eventually(lambda: shutil.rmtree(beijing.dovecot.home(given)), equals=None)
+    new = ledger.client(given)
+    new.appends(at=beijing)
+    eventually(lambda: "another person's" in cluster.screen(f"home show {given}"))
+    assert "held release USER" in cluster.findings()["MQ-FEED-INBOX-REPLACED"]["hint"]
+    assert "new person" in cluster.screen("repair beijing --confirm beijing --reason test")
+    cluster.ctl("undelete beijing --since 1h --confirm beijing --reason test", code=None)
+    assert cluster.ask(f"home show {given}")["repair"] is None
+    cluster.apply_plan(f"held release {given}")
+    for site in sites:
+        eventually(lambda: set(new.reads(at=site)), equals=new.accepted)
+    eventually(cluster.says_all_mail_is_twice)

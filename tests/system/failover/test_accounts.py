@@ -11,6 +11,7 @@ import time
 import pytest
 
 from lib import routing, shadows
+from lib.lab import run
 from lib.ordinary import dovecot as ordinary
 from lib.ordinary.accounts import Accounts
 from lib.ordinary.traits import POSTMASTER, WORKING
@@ -216,6 +217,7 @@ def test_a_disabled_account_that_is_still_listed_disturbs_no_failover(sites, bei
                                                                       cluster, ledger, full):
     """In iRedMail user_query asks for active = 1, and iterate_query does not."""
     office = Office(sites, ledger, full, [ANNA, BORIS, CHEN], lists_disabled=True)
+    sites.wait_until_read_back(BORIS)
     boris = office.disables(BORIS)
     assert [routing.answer_of_lmtp(BORIS, site) for site in sites] == [550, 550]
     office.outside.gets_mail(LATER, at=beijing)
@@ -231,6 +233,60 @@ def test_a_disabled_account_that_is_still_listed_disturbs_no_failover(sites, bei
     eventually(lambda: boris.logs_in(at=shanghai))
     assert shanghai.dovecot.number(BORIS, "uidnext") > RAISE
     office.all_is_well(at=shanghai)
+
+
+@pytest.mark.seconds(150)
+def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, shanghai, cluster,
+                                                              lab, ledger, full):
+    """No feed has seen these names vanish, or has the mail to compare."""
+    given, damaged, uncopied, reused = (f"{name}@beijing.test" for name in
+                                        ("given", "damaged", "uncopied", "reused"))
+    stay = [f"stays{n}@beijing.test" for n in range(3)]
+    office = Office(sites, ledger, full, [given, damaged, uncopied, reused, CHEN, *stay])
+    for site in sites:  # the helpers have noted where the mail is
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=8)
+    office.disables(uncopied)
+    office.wait_until(uncopied, "absent")
+    shutil.rmtree(shanghai.dovecot.home(uncopied))  # as after a new disk
+    (shanghai.dovecot.kept / ".accounts" / uncopied).unlink()
+    left_over = lab.dir / "left-over"  # release 1.0.0 kept the copy of a removed account
+    run("cp", "-a", shanghai.dovecot.home(CHEN), left_over)
+    shanghai.dovecot.replace_home(reused, left_over)
+    shanghai.dovecot.adm(f"mailbox update -u {reused} --uid-validity {2**30} INBOX")
+    ledger.forget(given)
+    for user in (given, damaged):
+        eventually(lambda: shutil.rmtree(beijing.dovecot.home(user)), equals=None)
+    ledger.client(given).gets_mail(at=beijing)
+    for user in (given, damaged):
+        eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
+
+    print("Beijing burns. Three users wait, and status has a command for each answer.")
+    beijing.burn()
+    eventually(lambda: ledger.client(stay[0]).logs_in(shanghai), seconds=120)
+    eventually(lambda: re.search("3 users wait.*former owner",
+                                 cluster.findings()["MQ-HOME-WAITS"]["text"]))
+    assert not any(ledger.client(user).logs_in(shanghai) for user in (given, damaged, reused))
+    cluster.change(f"held release {given}", confirm=given)
+    cluster.change(f"failover --user {damaged} --old-host-is-off burnt", confirm=damaged)
+    for client in (ledger.client(given), ledger.client(damaged)):
+        eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted)
+
+    print("A new person gets a name whose old mail is only in Beijing. Then Beijing returns.")
+    office.database.change("UPDATE mailbox SET active = 1 WHERE email = ?", uncopied)
+    new = ledger.client(uncopied)
+    eventually(lambda: new.logs_in(shanghai))
+    beijing.come_back()
+    eventually(lambda: cluster.ask(f"home show {uncopied}")["stores"][0]["store"], "beijing")
+    assert f"held release {uncopied}" in cluster.findings()["MQ-COPY-ABSENT"]["hint"]
+    cluster.ctl("repair beijing --confirm beijing --reason test", code=None)
+    assert cluster.ask(f"home show {uncopied}")["repair"] is None
+    assert new.reads(at=shanghai) == []
+    cluster.change(f"held release {uncopied}", confirm=uncopied)
+    eventually(lambda: ended(beijing, uncopied))
+    new.appends(at=shanghai)
+    for client in (ledger.client(given), new):
+        sites.wait_until_equal(client.user)
+        assert set(client.reads(at=shanghai)) == client.accepted
 
 
 @pytest.mark.seconds(40)

@@ -38,9 +38,37 @@ static void only_the_home_tells_and_no_end_becomes_an_absence_again(void)
     CHECK(accounts_must_tell(FACTS(.at_home = true, .looked = true, .wakes = true)));
 }
 
+static void the_home_watches_the_mail_of_a_removed_user_and_tells_only_its_end(void)
+{
+    CHECK_EQ(accounts_plan(FACTS(.forgotten = true, .at_home = true, .missing = true)),
+             ACCOUNTS_LOOK_AT_FILES);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .at_home = true, .has_mail = true)),
+             ACCOUNTS_LOOK_AT_FILES);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .at_home = true)), ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .has_mail = true)), ACCOUNTS_NOTHING);
+    CHECK(!accounts_must_tell(FACTS(ABSENT, .forgotten = true, .at_home = true)));
+    CHECK(accounts_must_tell(
+        FACTS(.looked = true, .found = ACCOUNT_ENDED, .forgotten = true, .at_home = true)));
+}
+
+static void the_record_names_a_lost_inbox_until_the_home_has_it_again(void)
+{
+    struct uuid none = {0}, old = {{1}}, young = {{2}};
+    struct uuid next = accounts_former_inbox(&none, &(struct account_answer){.inbox = young});
+    CHECK(uuid_zero(&next));
+    next = accounts_former_inbox(&none, &(struct account_answer){.lost = old});
+    CHECK(uuid_equal(&next, &old));
+    next = accounts_former_inbox(&old, &(struct account_answer){.inbox = young});
+    CHECK(uuid_equal(&next, &old));
+    next = accounts_former_inbox(&old, &(struct account_answer){.inbox = old});
+    CHECK(uuid_zero(&next));
+}
+
 CHECK_MAIN
 {
     RUN(an_open_account_gets_a_look_only_after_a_good_visit);
     RUN(each_store_watches_the_files_of_an_absent_account);
     RUN(only_the_home_tells_and_no_end_becomes_an_absence_again);
+    RUN(the_home_watches_the_mail_of_a_removed_user_and_tells_only_its_end);
+    RUN(the_record_names_a_lost_inbox_until_the_home_has_it_again);
 }

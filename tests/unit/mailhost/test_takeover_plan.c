@@ -107,9 +107,22 @@ static void a_user_whom_only_this_host_lacks_is_not_absent(void)
              TAKEOVER_CONFIRMS);
 }
 
+static void a_copy_that_may_be_of_a_former_owner_waits(void)
+{
+    static const struct row rows[] = {
+        {{.step = TAKEOVER_ASKS, .listed = 1, .former_inbox = true}, TAKEOVER_FORMER},
+        {{.step = TAKEOVER_ASKS, .listed = 1, .foreign_inbox = true, .foreign_mail = true},
+         TAKEOVER_FORMER},
+        {{.step = TAKEOVER_ASKS, .listed = 1, .foreign_inbox = true}, TAKEOVER_RAISES},
+        {{.step = TAKEOVER_ASKS, .listed = 1, .foreign_mail = true}, TAKEOVER_RAISES},
+    };
+    CHECK_ROWS(rows);
+}
+
 CHECK_MAIN
 {
     RUN(a_user_whom_only_this_host_lacks_is_not_absent);
+    RUN(a_copy_that_may_be_of_a_former_owner_waits);
     RUN(deleted_mail_in_an_old_image_makes_up_for_no_new_mail);
     RUN(the_gate_closes_first_and_all_numbers_are_raised_before_the_confirmation);
     RUN(a_failure_or_another_order_ends_each_step_before_the_confirmation);

@@ -842,6 +842,72 @@ static void the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person(
     rig_close(&r);
 }
 
+static enum status tell_home(struct rig *r, Mq__Account account)
+{
+    RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
+    account.base = ((Mq__Account)MQ__ACCOUNT__INIT).base;
+    c_home_confirm.user = (char *)(uintptr_t) "ada";
+    c_home_confirm.store = (char *)(uintptr_t) "home";
+    c_home_confirm.word = HOME_TELLS;
+    c_home_confirm.account = &account;
+    return rig_run(r, &c);
+}
+
+/* "inbox, uncopied 1": what the row keeps of the mail, and whether a repair is ordered. */
+static const char *noted(struct rig *r)
+{
+    static char text[100];
+    Mq__QueryResult *user = mailboxes(r);
+    snprintf(text, sizeof(text), "%suncopied %u%s", user->home->inbox.len > 0 ? "inbox, " : "",
+             user->home->uncopied, user->home->repair != REPAIR_NONE ? ", repair" : "");
+    mq__query_result__free_unpacked(user, NULL);
+    return text;
+}
+
+static void the_row_of_an_absent_user_says_where_mail_lacks_its_copy(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_OK(tell_home(&r, (Mq__Account){.state = ACCOUNT_ABSENT}));
+    CHECK_STR_EQ(noted(&r), "uncopied 1");
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_OK(tell(&r, "copy", HOME_CONFIRMS, ACCOUNT_OPEN, 2));
+    CHECK_STR_EQ(noted(&r), "uncopied 2");
+    CHECK_OK(tell(&r, "copy", HOME_TELLS, ACCOUNT_ENDED, 0));
+    CHECK_STR_EQ(noted(&r), "uncopied 0");
+    rig_close(&r);
+}
+
+static void a_message_that_is_younger_than_the_last_report_has_no_copy(void)
+{
+    for (uint64_t later_ms = 0; later_ms < 2; later_ms++) {
+        struct rig r;
+        open_home(&r);
+        CHECK_OK(report_said(&r, "home", "A1"));
+        Mq__QueryResult *user = mailboxes(&r);
+        uint64_t written_ms = user->mailboxes[0]->stores[0]->reported_ms + later_ms;
+        mq__query_result__free_unpacked(user, NULL);
+        CHECK_OK(report_said(&r, "copy", "A1"));
+        CHECK_OK(tell_home(&r, (Mq__Account){.state = ACCOUNT_ABSENT, .written_ms = written_ms}));
+        CHECK_STR_EQ(noted(&r), later_ms > 0 ? "uncopied 1" : "uncopied 0");
+        rig_close(&r);
+    }
+}
+
+static void only_an_order_that_names_the_user_opens_a_former_inbox(void)
+{
+    struct rig r;
+    struct uuid lost = {{7}};
+    open_two(&r);
+    CHECK_OK(tell_home(&r, (Mq__Account){.inbox = {sizeof(lost), lost.bytes}}));
+    CHECK_OK(says(&r, "home", HOME_REPAIRS, 0));
+    CHECK_OK(take_over(&r, 1, 1));
+    CHECK_STR_EQ(noted(&r), "inbox, uncopied 0");
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_STR_EQ(noted(&r), "uncopied 0");
+    rig_close(&r);
+}
+
 static enum status claim(struct rig *r, const char *store, Mq__Claim facts)
 {
     RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
@@ -1279,6 +1345,9 @@ CHECK_MAIN
     RUN(an_absent_user_is_not_counted_and_is_raised_when_it_returns);
     RUN(the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person);
     RUN(the_next_home_may_decline_only_a_released_user);
+    RUN(the_row_of_an_absent_user_says_where_mail_lacks_its_copy);
+    RUN(a_message_that_is_younger_than_the_last_report_has_no_copy);
+    RUN(only_an_order_that_names_the_user_opens_a_former_inbox);
     RUN(a_new_name_begins_where_its_mail_is);
     RUN(a_new_name_follows_the_users_of_a_lost_store);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
