@@ -564,12 +564,22 @@ static void start_lease(struct feed *f)
     f->serving = (struct serving){.loop = f->loop, .config = &f->config, .problems = &f->problems};
 }
 
+static void tick_probes(struct feed *f)
+{
+    bool is_silent =
+        f->homes.mode == MODE_AUTO && clock_boot_ms() >= f->lease.partner_ms + LEASE_SILENT_MS;
+    probes_tick(&f->probes, (struct probes_moment){.fenced = lease_is_withheld(&f->lease),
+                                                   .partner_is_silent = is_silent,
+                                                   .routes = f->homes.mode >= MODE_MANUAL,
+                                                   .user = f->facts.user});
+}
+
 static void tick_lease(struct feed *f)
 {
     struct lease *l = &f->lease;
     l->host.routes = routes_ready(&f->routes) && probes_pass(&f->probes);
     l->host.probed = probes_have_passed(&f->probes);
-    l->host.full = f->gate.disk_full;
+    l->host.takes_users = !f->gate.disk_full && probes_prove(&f->probes);
     l->host.denies = routes_can_deny(&f->routes);
     if (l->partner_agrees) {
         routes_confirm(&f->routes);
@@ -797,7 +807,7 @@ void feed_copy_tick(struct feed *f)
         retry_tick(&f->retry);
     }
     routes_tick(&f->routes);
-    probes_tick(&f->probes, lease_is_withheld(&f->lease));
+    tick_probes(f);
     tick_lease(f);
     serving_tick(&f->serving, serving_state(f));
     /* The wait lets a short failover end, and shows that this host is no longer the lost one. */

@@ -284,18 +284,36 @@ static void say_partner(struct probes *p)
                                          dovecot ? other->last.answer : other->last.smtp_answer}});
 }
 
-void probes_tick(struct probes *p, bool fenced)
+static enum self_probe_verdict self_verdict(const struct probes *p)
+{
+    return p->needs_self ? self_probe_verdict(&p->self) : SELF_PROBE_WELL;
+}
+
+void probes_tick(struct probes *p, struct probes_moment now)
 {
     const struct feed_config *c = p->config;
     const struct probe_outcome *own = &p->own.last;
     start(p, &p->own, c->store);
     start(p, &p->partner, c->probe_user[0] != '\0' ? c->copies[COPY_PARTNER].store : NULL);
-    set_problem(p, PROBLEM_PROBE, probes_fail(p) && !fenced,
-                (struct problem_facts){.cause = own->step, .names = {own->answer}});
+    p->self.loop = p->loop;
+    p->self.config = c;
+    p->has_users = now.user != NULL;
+    p->needs_self = now.routes && c->probe_user[0] == '\0' && p->own.host != NULL;
+    bool greets = own->end == PROBE_PASSED;
+    if (p->needs_self && greets && !now.fenced && !p->canceled) {
+        self_probe_tick(&p->self, now.user, now.partner_is_silent);
+    } else {
+        self_probe_rest(&p->self);
+    }
+    set_problem(p, PROBLEM_PROBE, probes_fail(p) && !now.fenced,
+                (struct problem_facts){.cause = greets ? p->self.cause : own->step,
+                                       .names = {greets ? p->self.why : own->answer}});
     set_problem(p, PROBLEM_PROBE_SMTP, p->own.smtp_failures >= PROBE_FAILURES,
                 (struct problem_facts){.names = {own->smtp_answer}});
-    set_problem(p, PROBLEM_PROBE_USER, own->end == PROBE_REFUSED,
-                (struct problem_facts){.names = {own->answer}});
+    bool unproven = self_verdict(p) == SELF_PROBE_UNPROVEN;
+    set_problem(p, PROBLEM_PROBE_USER, own->end == PROBE_REFUSED || unproven,
+                (struct problem_facts){.cause = unproven ? CAUSE_UNSET : CAUSE_NONE,
+                                       .names = {unproven ? p->self.why : own->answer}});
     say_partner(p);
 }
 
@@ -324,6 +342,7 @@ bool probes_encode(const struct probes *p, Mq__HostProbe *out_m)
 void probes_stop(struct probes *p)
 {
     p->canceled = true;
+    self_probe_stop(&p->self);
 }
 
 bool probes_have_passed(const struct probes *p)
@@ -338,5 +357,10 @@ bool probes_pass(const struct probes *p)
 
 bool probes_fail(const struct probes *p)
 {
-    return p->own.failures >= PROBE_FAILURES;
+    return p->own.failures >= PROBE_FAILURES || self_verdict(p) == SELF_PROBE_SICK;
+}
+
+bool probes_prove(const struct probes *p)
+{
+    return p->has_users && self_verdict(p) == SELF_PROBE_WELL;
 }

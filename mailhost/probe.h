@@ -3,9 +3,10 @@
  *
  *   IMAP greeting -> login -> delivery by LMTP -> find and delete the message -> SMTP greeting
  *
- * Without [probe] user only the first step is tried, and only on this host. With it, the partner is
- * probed, too; the password goes there only over verified TLS. The map leaves the probe user out,
- * so each host serves this user itself. A probe deletes only messages that have its own header.
+ * Without [probe] user only the first step is tried, and only on this host. self_probe.h then
+ * stands in for the others, in the modes that route. With it, the partner is probed, too; the
+ * password goes there only over verified TLS. The map leaves the probe user out, so each host
+ * serves this user itself. A probe deletes only messages that have its own header.
  *
  * A host without Dovecot tries only the last step, and only with [probe] smtp_address.
  *
@@ -20,6 +21,7 @@
 #include "mailhost/base/feed_config.h"
 #include "mailhost/base/problem.h"
 #include "mailhost/base/talk.h"
+#include "mailhost/self_probe.h"
 
 #define PROBE_PAUSE_MS 10000u
 #define PROBE_AGAIN_MS 2000u  /* instead, after a failure */
@@ -62,12 +64,22 @@ struct probes {
     struct problems *problems;
 
     struct probe own, partner;
+    struct self_probe self;
+    bool needs_self; /* its verdict counts */
+    bool has_users;
     uint64_t burst; /* the number of the last burst that was asked for */
     atomic_bool canceled;
 };
 
-/* To be called often. fenced: this host must not serve now, so a failure is no news. */
-void probes_tick(struct probes *p, bool fenced);
+struct probes_moment {
+    bool fenced; /* this host must not serve now, so a failure is no news */
+    bool partner_is_silent;
+    bool routes;      /* the mode is not `observe` */
+    const char *user; /* any that Dovecot knows; NULL: there is none */
+};
+
+/* To be called often. */
+void probes_tick(struct probes *p, struct probes_moment now);
 void probes_burst(struct probes *p, uint64_t number);
 /* The last probe of this host. false: there is none. */
 bool probes_encode(const struct probes *p, Mq__HostProbe *out_m);
@@ -79,5 +91,7 @@ void probes_stop(struct probes *p);
 bool probes_have_passed(const struct probes *p); /* once, since the feed began */
 bool probes_pass(const struct probes *p);
 bool probes_fail(const struct probes *p);
+/* May this host take the users of its partner? */
+bool probes_prove(const struct probes *p);
 
 #endif

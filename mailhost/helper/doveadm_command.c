@@ -96,6 +96,7 @@ static const struct {
     [DOVEADM_PATH] = {true, false, {"mailbox", "path", "-t", "mailbox", "-u", THE_USER, "INBOX"}},
     [DOVEADM_KEPT] = {true, false, {NULL}}, /* only checked here */
     [DOVEADM_PROBE] = {true, false, {NULL}},
+    [DOVEADM_SELF_PROBE] = {true, false, {NULL}},
     [DOVEADM_MAP_HOMES] = {false, true, {NULL}},
     [DOVEADM_MAP_MOVES] = {false, true, {NULL}},
     [DOVEADM_DRAIN] = {false, true, {NULL}},

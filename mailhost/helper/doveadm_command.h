@@ -45,6 +45,7 @@ enum doveadm_ask {
     DOVEADM_PUBLIC,     /* as DOVEADM_STATUS, for the public namespace of a user */
     DOVEADM_KEPT,       /* no command line: a line if doveadm-server keeps mail of `user` */
     DOVEADM_PROBE,      /* no command line: an enum store_probe, and a reason (probe_message.h) */
+    DOVEADM_SELF_PROBE, /* no command line: an enum self_probe_end as exit code, and a reason */
     /* No command lines. The file has pairs of store and user (map.h): */
     DOVEADM_MAP_HOMES,
     DOVEADM_MAP_MOVES, /* it also writes MAP_ROUTES */

@@ -26,6 +26,7 @@
 #include "mailhost/helper/map.h"
 #include "mailhost/helper/probe_message.h"
 #include "mailhost/helper/queue_door.h"
+#include "mailhost/helper/self_probe_steps.h"
 
 #define EXIT_REFUSED 64
 #define EXIT_FAILED  74
@@ -143,6 +144,11 @@ static int ask_server(const struct order *o, const struct feed_config *config)
         FILE *users = open_file(), *out = fdopen(STDOUT_FILENO, "w");
         const struct route_host *lost = o->q.lost != 0 ? &config->routes[o->q.lost - 1] : NULL;
         return users != NULL && out != NULL && drain_users(&s, users, lost, out) ? 0 : EXIT_FAILED;
+    }
+    if (o->q.ask == DOVEADM_SELF_PROBE) {
+        int end = self_probe_steps(&s);
+        dprintf(STDOUT_FILENO, "%s", end == SELF_PROBE_PASSED ? "" : s.why);
+        return end;
     }
     if (o->q.ask == DOVEADM_KEPT) {
         dprintf(STDOUT_FILENO, "%s", doveadm_server_keeps(&s) ? "yes\n" : "");

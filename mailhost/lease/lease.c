@@ -161,7 +161,7 @@ static void ask_quorum(struct lease *l, uint64_t now_ms)
     m.serves = l->host.denies && l->host.probed && !l->host.sick && !guard_has(l, GUARD_FENCES) &&
                now_ms >= l->recovered_ms;
     m.ready = m.serves && l->host.routes && lease_can_fence(l);
-    m.serves = m.serves && !l->host.full; /* it stays ready, so that its own users can move */
+    m.serves &= l->host.takes_users; /* it stays ready, so that its own users can move */
     m.shadows = l->config->shadow != SHADOWS_OFF;
     admin.body_case = MQ__ADMIN__BODY_HOST_LEASE;
     admin.host_lease = &m;

@@ -19,6 +19,7 @@
 #define LEASE_UNANSWERED_MAX 4u     /* seconds; a guard that is silent longer is not trusted */
 #define LEASE_OUTSIDE_MS     3000u  /* a Dovecot that has ended may seem to answer for so long */
 #define LEASE_RECOVERY_MS    15000u /* after a sickness of this length, it takes no users as long */
+#define LEASE_SILENT_MS      3000u  /* without a question of the partner: a failover may follow */
 #define LEASE_STOP_MS        5000u
 
 /* The health of the rest of the feed. */
@@ -29,7 +30,7 @@ struct lease_host {
     bool mapped;         /* the map has all moves that were ordered before lease.seen_loop_ms */
     bool confirmed;      /* the map has all moves that were ordered before the feed began */
     bool sick;           /* Dovecot does not answer, or fails its probes */
-    bool full;           /* a disk of the mail has less room than [copy] disk_reserve */
+    bool takes_users;    /* its disks have room, and it has proved that it could serve them */
     uint64_t answers_ms; /* Dovecot has answered after this time of the loop */
 };
 

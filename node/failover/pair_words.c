@@ -23,7 +23,8 @@ static const struct {
                         "only a host that is silent for 60s loses its users within "
                         "failover.interval_min"},
     [PAIR_HAS_SURVIVOR] = {"survivor", "@ is well, and has had a quorum for 10s",
-                           "@ is silent or sick, has a full disk, or has not had a quorum for 10s"},
+                           "@ is silent or sick, has a full disk, has not passed its probes, or "
+                           "has not had a quorum for 10s"},
     [PAIR_HAS_LEADERS] = {"leaders", "each shard has a leader", "a shard has no leader"},
     [PAIR_HAS_WAITED] = {"fenced", "@ has waited until the lease of its partner has ended",
                          "@ has not waited for the end of its partner's lease"},

@@ -9,6 +9,8 @@ import pytest
 from lib import shadows
 from lib.dovecot import PASSWORD
 from lib.lab import run
+from lib.ordinary import dovecot as ordinary
+from lib.ordinary.accounts import Accounts
 from lib.shadows import ANNA, BORIS, LATER
 from lib.wait import DEADLINE_SECONDS, eventually
 
@@ -60,6 +62,34 @@ def test_users_do_not_move_to_a_full_disk(sites, beijing, shanghai, cluster, lab
     beijing.come_back()
     eventually(lambda: anna.gets_mail_by_lmtp(at=beijing, size=50_000))
     assert ledger.lost(beijing) == []
+
+
+@pytest.mark.seconds(90)
+def test_users_do_not_move_to_a_host_that_cannot_log_in_or_store(sites, beijing, shanghai, cluster,
+                                                                 lab, ledger, full):
+    """No host has a probe account. Shanghai breaks just before Beijing is away."""
+    def finding():
+        return cluster.findings()["MQ-PROBE-DOVECOT"]["text"]
+
+    database = Accounts(lab.dir / "accounts.db")
+    database.add(ANNA)
+    shanghai.dovecot.passdb = lambda dovecot: ordinary.sql(dovecot, database.file)
+    lab.mount_disk(shanghai.dovecot.homes, "64m")
+    shadows.start(sites, ledger, full, ANNA, feed={"copy.disk_reserve": "1MB"})
+    anna = ledger.client(ANNA)
+    sites.wait_until_read_back(ANNA)
+
+    database.change("ALTER TABLE mailbox RENAME COLUMN password TO gone")
+    beijing.burn()
+    eventually(lambda: "logins fail there" in finding())
+    eventually(lambda: run("mount", "-o", "remount,ro", shanghai.dovecot.homes))
+    database.change("ALTER TABLE mailbox RENAME COLUMN gone TO password")
+    eventually(lambda: "Read-only file system" in finding())
+    eventually(lambda: re.search(r"ok +beijing has been silent .* BLOCKS shanghai",
+                                 cluster.screen("explain")))
+    beijing.come_back()
+    eventually(lambda: anna.gets_mail_by_lmtp(at=beijing))
+    assert (cluster.home_of(ANNA), ledger.lost(beijing)) == ("beijing", [])
 
 
 @pytest.mark.seconds(130)
