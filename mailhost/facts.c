@@ -19,7 +19,10 @@ static void take_user(void *arg, struct feed_user *u)
     struct named *n = arg;
     if (u->seen == n->sweep && u->unknown == 0) {
         store_facts_add_user(&n->facts->settings.facts, u->name);
-        n->facts->user = n->facts->user == NULL || u->mailboxes_n > 0 ? u->name : n->facts->user;
+        if (n->facts->user == NULL || u->mailboxes_n > 0) {
+            n->facts->other_user = n->facts->user;
+            n->facts->user = u->name;
+        }
     }
 }
 
@@ -159,7 +162,7 @@ void facts_look(struct facts *f, struct roster *roster, uint32_t sweep)
     memset(&f->settings, 0, sizeof(f->settings));
     f->settings.copied = &f->config->copy_namespaces;
     f->settings_hash = HASH_START;
-    f->user = NULL;
+    f->user = f->other_user = NULL;
     f->child.output = on_output;
     f->child.ended = on_ended;
     f->child.arg = f;

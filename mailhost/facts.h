@@ -62,7 +62,8 @@ struct facts {
     uint64_t settings_hash, looked_ms, measured_ms;
     struct facts_probe probe;
     struct facts_disk disks[FACTS_DISKS];
-    const char *user; /* this user's mail shows the disk; borrowed from the roster */
+    const char *user;       /* this user's mail shows the disk; borrowed from the roster */
+    const char *other_user; /* the one before `user`, or NULL; borrowed as well */
     char line[FACTS_LINE_MAX];
     size_t line_n;
     uint64_t cpu_us; /* of all looks; the owner clears it */

@@ -571,7 +571,7 @@ static void tick_probes(struct feed *f)
     probes_tick(&f->probes, (struct probes_moment){.fenced = lease_is_withheld(&f->lease),
                                                    .partner_is_silent = is_silent,
                                                    .routes = f->homes.mode >= MODE_MANUAL,
-                                                   .user = f->facts.user});
+                                                   .users = {f->facts.user, f->facts.other_user}});
 }
 
 static void tick_lease(struct feed *f)

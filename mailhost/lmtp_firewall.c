@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/address.h"
 #include "base/sentence.h"
 #include "base/spawn.h"
 #include "mailhost/base/postconf.h"
@@ -83,7 +82,7 @@ void lmtp_firewall_set(const struct feed_config *c, const struct route_settings 
     sentence_add(&s, NO_TABLE TABLE " {\nchain lmtp {\ntype filter hook output priority 0\n");
     for (const struct route_host *h = c->routes; h < c->routes + c->routes_n; h++) {
         bool is_left_out =
-            address_is_own(h->address)
+            strcmp(h->store, c->store) == 0
                 ? c->lmtp_clients.n == 0 && route_settings_listens(dovecot, h->address)
                 : no_proxy != NULL;
         if (!is_left_out) {

@@ -274,7 +274,11 @@ static int check_start(int argc, char **argv)
     if (argc > 3 || file[0] == '-') {
         return usage(strcmp(file, "--help") == 0 ? stdout : stderr);
     }
-    if (feed_config_load(file, &config, &(struct error){0}) != OK || start_check_passes(&config)) {
+    if (feed_config_load(file, &config, &(struct error){0}) != OK) {
+        return 0;
+    }
+    (void)identify(&config, &(struct error){0}); /* a bad certificate must not stop Dovecot */
+    if (start_check_passes(&config)) {
         return 0;
     }
     puts(

@@ -297,11 +297,11 @@ void probes_tick(struct probes *p, struct probes_moment now)
     start(p, &p->partner, c->probe_user[0] != '\0' ? c->copies[COPY_PARTNER].store : NULL);
     p->self.loop = p->loop;
     p->self.config = c;
-    p->has_users = now.user != NULL;
+    p->has_users = now.users[0] != NULL;
     p->needs_self = now.routes && c->probe_user[0] == '\0' && p->own.host != NULL;
     bool greets = own->end == PROBE_PASSED;
     if (p->needs_self && greets && !now.fenced && !p->canceled) {
-        self_probe_tick(&p->self, now.user, now.partner_is_silent);
+        self_probe_tick(&p->self, now.users, now.partner_is_silent);
     } else {
         self_probe_rest(&p->self);
     }

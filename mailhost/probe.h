@@ -74,8 +74,8 @@ struct probes {
 struct probes_moment {
     bool fenced; /* this host must not serve now, so a failure is no news */
     bool partner_is_silent;
-    bool routes;      /* the mode is not `observe` */
-    const char *user; /* any that Dovecot knows; NULL: there is none */
+    bool routes;          /* the mode is not `observe` */
+    const char *users[2]; /* any that Dovecot knows; NULL: there are not so many */
 };
 
 /* To be called often. */

@@ -36,8 +36,9 @@ static uint64_t pause_ms(const struct self_probe *p)
                            : SELF_PROBE_PAUSE_MS;
 }
 
-void self_probe_tick(struct self_probe *p, const char *user, bool partner_is_silent)
+void self_probe_tick(struct self_probe *p, const char *const users[2], bool partner_is_silent)
 {
+    const char *user = users[users[1] != NULL ? p->failures % 2 : 0];
     uint64_t now_ms = uv_now(p->loop);
     p->silent_ms = !partner_is_silent ? 0 : p->silent_ms != 0 ? p->silent_ms : now_ms;
     if (user == NULL || child_active(&p->child) ||

@@ -39,8 +39,9 @@ enum self_probe_verdict {
     SELF_PROBE_SICK
 };
 
-/* To be called often while Dovecot should serve. user: any that Dovecot knows; may be NULL. */
-void self_probe_tick(struct self_probe *p, const char *user, bool partner_is_silent);
+/* To be called often while Dovecot should serve. users: any that Dovecot knows, or NULL. They take
+ * turns after a failure, so that the fault of one account is none of the host. */
+void self_probe_tick(struct self_probe *p, const char *const users[2], bool partner_is_silent);
 /* Dovecot does not run, and another problem says so. The next tick begins a probe. */
 void self_probe_rest(struct self_probe *p);
 enum self_probe_verdict self_probe_verdict(const struct self_probe *p);

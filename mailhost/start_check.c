@@ -30,7 +30,7 @@ bool start_check_passes(const struct feed_config *config)
         dovecot_settings_take(&settings, line);
     }
     dovecot_settings_end(&settings);
-    if (settings.has_kept) {
+    if (settings.has_kept && config->store[0] != '\0') {
         lmtp_firewall_set(config, &settings.routing);
     }
     return settings.has_kept || map_mode(config) != MODE_MANUAL;

@@ -3,7 +3,7 @@
  * Dovecot 2.4 skips our file for 2.3 (mailhost/dovecot/own_file.h), and a new dovecot.conf may not
  * include it. Such a Dovecot asks no map, and would serve all users, also from their copies.
  *
- * The check also sets the rule of lmtp_firewall.h. */
+ * The check also sets the rule of lmtp_firewall.h, if the configuration has its store. */
 #ifndef MQ_MAILHOST_START_CHECK_H
 #define MQ_MAILHOST_START_CHECK_H
 

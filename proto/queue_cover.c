@@ -67,7 +67,7 @@ static enum old_mail judge_old_mail(const Mq__StatusView *v)
     struct mail_sums sums;
     mail_sums_read(v, &sums);
     if ((mail != NULL && strcmp(mail->id, "MAIL_ONCE") == 0) || mail_sums_hold(&sums) ||
-        record_inbox_is_lost(v)) {
+        record_inbox_is_lost(v) || record_lacks_absent_mail(v)) {
         return OLD_MAIL_ONCE;
     }
     return sums.whole ? OLD_MAIL_COPIED : OLD_MAIL_UNCOUNTED;

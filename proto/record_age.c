@@ -113,6 +113,18 @@ bool record_inbox_is_lost(const Mq__StatusView *v)
     return false;
 }
 
+bool record_lacks_absent_mail(const Mq__StatusView *v)
+{
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        const Mq__FeedStatus *s = v->feeds[i]->status;
+        if (s != NULL && record_feed_problem(s, PROBLEM_ABSENT) != NULL &&
+            record_feed(v, s->store) == v->feeds[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const Mq__FeedProblem *record_feed_problem(const Mq__FeedStatus *s, uint32_t kind)
 {
     for (size_t i = 0; i < s->n_problems; i++) {

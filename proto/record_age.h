@@ -54,6 +54,8 @@ static inline uint32_t record_service(const Mq__StatusView *v, const char *store
 }
 /* Has a home lost the INBOX of a user? The record then still counts that mail at the home. */
 bool record_inbox_is_lost(const Mq__StatusView *v);
+/* Has an account that a Dovecot does not know mail at one site only? No count has that mail. */
+bool record_lacks_absent_mail(const Mq__StatusView *v);
 /* kind: enum problem_kind. NULL: the feed names no such problem. */
 const Mq__FeedProblem *record_feed_problem(const Mq__FeedStatus *s, uint32_t kind);
 /* The time from then to the view. Another clock may be ahead: then it is 0. */

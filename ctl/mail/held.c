@@ -156,7 +156,9 @@ static enum status former_find(struct ctl *c, struct former *f)
             const Mq__StoreCursor *home = cursor_of(m, h->store);
             struct uuid guid = uuid_of(m->guid.data, m->guid.len);
             bool is_inbox = strcmp(m->name, "INBOX") == 0;
-            f->exists |= is_inbox && home == NULL && h->account == ACCOUNT_OPEN;
+            /* An INBOX from after the last end has stranded mail of the present owner. */
+            f->exists |= is_inbox && home == NULL && h->account == ACCOUNT_OPEN &&
+                         (h->ended_ms == 0 || m->uidvalidity * UINT64_C(1000) < h->ended_ms);
             f->mailboxes++;
             if (is_inbox && home != NULL && !uuid_equal(&guid, &lost)) {
                 began_ms = m->uidvalidity * UINT64_C(1000);

@@ -32,7 +32,8 @@ static void site_show(const Mq__StatusView *v, const struct mail_sums *r, const 
 {
     char behind[SPAN_TEXT_SIZE] = "?", size[SPAN_TEXT_SIZE];
     uint64_t complete_ms = position_of(r, x), behind_ms = record_ms_since(v, complete_ms);
-    bool old = counts_are_old(v, r), counted = r->whole && (!old || x->sole_messages > 0);
+    bool old = counts_are_old(v, r) || record_lacks_absent_mail(v);
+    bool counted = r->whole && (!old || x->sole_messages > 0);
     if (complete_ms != 0) {
         span_format(behind_ms, behind);
     }

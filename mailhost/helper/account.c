@@ -441,9 +441,11 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
                                    .state = n->state == NOTE_GONE      ? ACCOUNT_ENDED
                                             : l.now.state == NOTE_NONE ? ACCOUNT_ABSENT
                                                                        : ACCOUNT_OPEN};
-    if (!q->replaced && !has_gone(n)) {
-        out->inbox = n->inbox;
-    } else if (done && q->replaced && has_lost_inbox_alone(&l)) {
+    const struct account_note *seen = l.now.state == NOTE_NONE ? n : &l.now;
+    if (!has_gone(seen)) {
+        out->inbox = seen->inbox;
+    }
+    if (done && q->replaced && has_lost_inbox_alone(&l)) {
         out->lost = n->inbox;
     }
     if (done && q->at_home && out->state == ACCOUNT_ABSENT) {

@@ -91,7 +91,7 @@ struct account_answer {
     uint64_t absent_ms;  /* wall clock. 0: the user is not absent, or this host has never had it */
     uint64_t ended_ms;   /* the last end of this name that a record has had */
     uint64_t written_ms; /* of an absent user at home: its newest message after reported_ms; or 0 */
-    struct uuid inbox;   /* the one that the helper has noted; zero: this store lacks it */
+    struct uuid inbox;   /* of this store, or for an absent user as noted; zero: it has none */
     struct uuid lost; /* with `replaced`: the noted INBOX, if most other users still have theirs */
     uint32_t state;   /* enum account_state */
 };

@@ -118,6 +118,8 @@ static void in_time(const Mq__StatusView *v, const struct mail_sums *sums, bool 
                      span_format(record_ms_since(v, all->waiting_ms), span));
     } else if (record_inbox_is_lost(v)) {
         sentence_add(&s, "the mail of a lost INBOX may exist at one site only");
+    } else if (record_lacks_absent_mail(v)) {
+        sentence_add(&s, "the mail of some accounts exists at one site only");
     } else {
         sentence_add(&s, held ? "held mail may exist at one site only, and no other mail waits"
                               : "all recorded mail exists at two sites or more");

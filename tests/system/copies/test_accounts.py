@@ -222,6 +222,7 @@ def test_status_counts_each_disabled_account_without_a_whole_copy(sites, beijing
         remove(sites, connected)
         ledger.client(connected).appends_in(imap)
     eventually(lambda: without_copy(cluster), equals=3)
+    assert not re.search("two sites|: 0 messages", cluster.details())
 
     print("A switchover leaves these accounts where their mail is. The advice cures them.")
     cluster.ctl("switchover beijing --old-host-is-off test --confirm beijing --reason test")

@@ -284,6 +284,8 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     cluster.change(f"held release {uncopied}", confirm=uncopied)
     eventually(lambda: ended(beijing, uncopied))
     new.appends(at=shanghai)
+    eventually(lambda: len(cluster.ask(f"home show {given}")["stores"]), equals=2)
+    cluster.change(f"repair {given}", confirm=given)  # the first mail has made an INBOX there, too
     for client in (ledger.client(given), new):
         sites.wait_until_equal(client.user)
         assert set(client.reads(at=shanghai)) == client.accepted

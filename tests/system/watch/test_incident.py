@@ -103,7 +103,7 @@ def test_a_fire_from_its_first_second_to_the_signature(sites, beijing, shanghai,
     shanghai.postfix.kill()
     shanghai.postfix.start()
     with contextlib.ExitStack() as sessions:  # Dovecot lets in 10 from one address
-        for _ in range(7):
+        for _ in range(9):
             session = sessions.enter_context(socket.create_connection(
                 (shanghai.dovecot.address, 143), source_address=(shanghai.dovecot.address, 0)))
             session.sendall(f"a LOGIN {routing.PROBE} {PASSWORD}\r\n".encode())
