@@ -31,13 +31,14 @@ enum accounts_work accounts_plan(const struct accounts_facts *f)
                    : ACCOUNTS_NOTHING;
     }
     if (f->unsettled || accounts_must_tell(f) || f->missing != was_missing ||
-        f->found == ACCOUNT_ENDED) {
+        f->found == ACCOUNT_ENDED || f->renamed != f->was_renamed) {
         return ACCOUNTS_LOOK;
     }
     if (!f->missing) {
         return f->reported && (!f->looked || f->outdated) ? ACCOUNTS_LOOK : ACCOUNTS_NOTHING;
     }
-    return f->recorded == ACCOUNT_ABSENT ? ACCOUNTS_LOOK_AT_FILES : ACCOUNTS_NOTHING;
+    return f->recorded == ACCOUNT_ABSENT || (f->renamed && f->at_home) ? ACCOUNTS_LOOK_AT_FILES
+                                                                       : ACCOUNTS_NOTHING;
 }
 
 struct uuid accounts_former_inbox(const struct uuid *recorded, const struct account_answer *found)
@@ -60,6 +61,9 @@ static bool has_news(const struct accounts *a, const struct home_user *u)
 {
     const struct account_answer *found = &u->account.found;
     struct uuid former = former_inbox(a, u);
+    if (found->renamed == (u->account.renamed ? RENAMED_OVER : RENAMED_WAITS)) {
+        return true;
+    }
     if (found->state == ACCOUNT_OPEN) { /* an operator may have opened a closed user elsewhere */
         return found->ended_ms > u->account.ended_ms ||
                (!u->home.closed && !uuid_equal(&former, &u->account.inbox));
@@ -83,6 +87,8 @@ static struct accounts_facts facts_of(const struct accounts *a, const struct hom
         .wakes = u->home.unraised && !u->home.closed && !list_linked(&u->leave),
         .forgotten = u->homeless || u->read_ms == 0,
         .has_mail = !uuid_zero(&u->account.found.inbox),
+        .renamed = u->account.renamed,
+        .was_renamed = u->account.was_renamed,
         .has_news = has_news(a, u),
         .looked = u->account.looked_ms != 0,
         .found = (enum account_state)u->account.found.state,
@@ -127,7 +133,9 @@ static void tell(struct accounts *a, struct home_user *u, bool forgotten)
     const struct account_answer *found = &u->account.found;
     struct accounts_tell *t = free_tell(a);
     struct uuid former = former_inbox(a, u);
-    account.state = found->state;
+    bool has_ended = found->state == ACCOUNT_ABSENT && u->account.recorded == ACCOUNT_ENDED;
+    account.state = has_ended ? ACCOUNT_ENDED : found->state;
+    account.renamed = found->renamed;
     account.ended_ms = found->state == ACCOUNT_ENDED ? found->absent_ms : found->ended_ms;
     account.inbox = (ProtobufCBinaryData){uuid_zero(&former) ? 0 : sizeof(former), former.bytes};
     /* The feed's own time is exact. A report of the record may have missed a message. */
@@ -165,6 +173,7 @@ static void on_looked(struct dsync *d)
     u->account.settled_ms = a->question.ended_ms;
     u->account.visited = a->inbox;
     u->account.was_replaced = a->question.replaced;
+    u->account.was_renamed = a->question.renamed == RENAMED_WAITS;
     u->account.looked_ms = uv_now(d->loop);
     struct accounts_facts f = facts_of(a, u);
     if (a->is_on && accounts_must_tell(&f) &&
@@ -205,6 +214,9 @@ static void look(struct accounts *a, struct home_user *u)
                                                     ? reported_ms(a, listed)
                                                     : UINT64_MAX,
                                  .at_home = f.at_home,
+                                 .renamed = f.forgotten ? RENAMED_UNKNOWN
+                                            : f.renamed ? RENAMED_WAITS
+                                                        : RENAMED_OVER,
                                  .replaced = !f.missing && listed->inbox_replaced,
                                  .home_lives = !f.at_home && home_lives(a, u),
                                  .only_files = work == ACCOUNTS_LOOK_AT_FILES};
@@ -319,7 +331,7 @@ void accounts_tick(struct accounts *a)
 void accounts_touch(struct accounts *a, struct home_user *u)
 {
     struct accounts_facts f = facts_of(a, u);
-    a->recounts |= a->named == u || f.recorded != ACCOUNT_OPEN || homes_has_former_inbox(u);
+    a->recounts |= a->named == u || f.recorded != ACCOUNT_OPEN || u->account.doubted;
     if (f.unsettled || f.missing || (f.looked && f.outdated) || f.recorded != ACCOUNT_OPEN ||
         f.wakes || u->account.is_doubted) {
         list_remove(&u->account.due);

@@ -64,7 +64,9 @@ struct accounts_facts {
     bool wakes;     /* the user waits for a raise, and has no order */
     bool forgotten; /* the record has no home of the user, as after `clusterctl user remove` */
     bool has_mail;  /* at the last look */
-    bool has_news;  /* the record lacks an end, a lost INBOX or uncopied mail of that look */
+    bool renamed;   /* the record says that the directory of the ended account still exists */
+    bool was_renamed; /* it said so at the last look */
+    bool has_news;    /* the record lacks something else that the last look has found */
     bool looked;
     enum account_state found, recorded;
 };

@@ -305,7 +305,8 @@ void probes_tick(struct probes *p, struct probes_moment now)
     } else {
         self_probe_rest(&p->self);
     }
-    set_problem(p, PROBLEM_PROBE, probes_fail(p) && !now.fenced,
+    set_problem(p, PROBLEM_PROBE,
+                (probes_fail(p) || self_verdict(p) == SELF_PROBE_FAILS) && !now.fenced,
                 (struct problem_facts){.cause = greets ? p->self.cause : own->step,
                                        .names = {greets ? p->self.why : own->answer}});
     set_problem(p, PROBLEM_PROBE_SMTP, p->own.smtp_failures >= PROBE_FAILURES,
@@ -357,7 +358,7 @@ bool probes_pass(const struct probes *p)
 
 bool probes_fail(const struct probes *p)
 {
-    return p->own.failures >= PROBE_FAILURES || self_verdict(p) == SELF_PROBE_SICK;
+    return p->own.failures >= PROBE_FAILURES;
 }
 
 bool probes_prove(const struct probes *p)

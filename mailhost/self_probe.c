@@ -61,7 +61,7 @@ void self_probe_rest(struct self_probe *p)
 enum self_probe_verdict self_probe_verdict(const struct self_probe *p)
 {
     if (p->failures >= SELF_PROBE_FAILURES) {
-        return p->has_passed && p->cause != CAUSE_NONE ? SELF_PROBE_SICK : SELF_PROBE_UNPROVEN;
+        return p->has_passed && p->cause != CAUSE_NONE ? SELF_PROBE_FAILS : SELF_PROBE_UNPROVEN;
     }
     bool hangs = child_active(&p->child) && uv_now(p->loop) >= p->began_ms + SELF_PROBE_HANGS_MS;
     return p->has_passed && !hangs ? SELF_PROBE_WELL : SELF_PROBE_UNTRIED;

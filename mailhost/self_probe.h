@@ -3,8 +3,8 @@
  * (mailhost/helper/self_probe_steps.h). The trial of the routes tries LMTP.
  *
  * A probe follows each minute, and more often while the partner is silent. A host takes no users
- * until a probe has passed. A probe that has never passed may not suit this Dovecot, so only a
- * later failure makes the host sick. */
+ * until a probe has passed. It is no real login, so a failure moves none of the host's own users. A
+ * probe that has never passed may not suit this Dovecot, and its failure proves nothing. */
 #ifndef MQ_MAILHOST_SELF_PROBE_H
 #define MQ_MAILHOST_SELF_PROBE_H
 
@@ -36,7 +36,7 @@ enum self_probe_verdict {
     SELF_PROBE_WELL,
     SELF_PROBE_UNTRIED,
     SELF_PROBE_UNPROVEN, /* it fails or hangs, and Dovecot may still be well */
-    SELF_PROBE_SICK
+    SELF_PROBE_FAILS
 };
 
 /* To be called often while Dovecot should serve. users: any that Dovecot knows, or NULL. They take

@@ -78,7 +78,14 @@ static bool is_switchover(const struct takeover_user *u)
 static bool declines(const struct takeover_user *u)
 {
     return u->facts.absent && is_switchover(u) && u->user->account.recorded != ACCOUNT_ENDED &&
-           (homes_lacks_inbox(u->user) || u->user->account.uncopied == UNCOPIED_AT_HOME);
+           (homes_lacks_inbox(u->user) || u->user->account.doubted ||
+            u->user->account.uncopied == UNCOPIED_AT_HOME);
+}
+
+/* The old home has said so when the account became absent. */
+static bool was_copied_whole(const struct home_user *user)
+{
+    return user->account.recorded == ACCOUNT_ABSENT && user->account.uncopied == UNCOPIED_NONE;
 }
 
 static void on_listed(struct child *c)
@@ -95,6 +102,10 @@ static void on_listed(struct child *c)
     }
     u->unknown = c->exit_status == EX_NOUSER;
     u->facts.absent = is_absent(u);
+    u->facts.former_inbox = u->user->fails_over && u->user->account.doubted;
+    if (u->facts.absent && was_copied_whole(u->user) && u->takeover->shadows != NULL) {
+        shadows_raise(u->takeover->shadows, u->user->name, u->complete_ms);
+    }
     if (u->unknown && !u->facts.absent) {
         u->user->account.is_doubted = true;
         accounts_touch(u->takeover->accounts, u->user);
@@ -165,8 +176,7 @@ static void note_uidvalidity(struct takeover_user *u, uint32_t known)
 static bool on_page(struct user_record *r, const Mq__QueryResult *result)
 {
     struct takeover_user *u = r->arg;
-    u->facts.former_inbox = u->user->fails_over && result->home != NULL &&
-                            result->home->account == ACCOUNT_OPEN && result->home->inbox.len > 0;
+    u->facts.former_inbox = u->user->fails_over && result->home != NULL && result->home->doubted;
     for (size_t i = 0; i < result->n_mailboxes; i++) {
         const Mq__Mailbox *m = result->mailboxes[i];
         const Mq__StoreCursor *here = user_record_store(m, u->takeover->config->store);

@@ -25,7 +25,9 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
         case TAKEOVER_CLOSES:
             return TAKEOVER_LISTS;
         case TAKEOVER_LISTS:
-            return f->absent ? TAKEOVER_CONFIRMS : TAKEOVER_ASKS;
+            return !f->absent        ? TAKEOVER_ASKS
+                   : f->former_inbox ? TAKEOVER_FORMER
+                                     : TAKEOVER_CONFIRMS;
         case TAKEOVER_ASKS:
         case TAKEOVER_RAISES:
             return lacks_copy(f)               ? TAKEOVER_NO_COPY

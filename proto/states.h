@@ -109,6 +109,13 @@ enum account_state {
 /* Dovecot cannot copy an absent account. This says where it has mail that no other site has. */
 enum uncopied { UNCOPIED_NONE, UNCOPIED_AT_HOME, UNCOPIED_ELSEWHERE };
 
+/* What a store knows of a directory that was only renamed when its account ended. */
+enum renamed {
+    RENAMED_UNKNOWN,
+    RENAMED_WAITS,
+    RENAMED_OVER /* it has gone, or has its new name */
+};
+
 /* The mail that a run of the copier carries. */
 enum mail_way {
     MAIL_TO_COPY,

@@ -556,7 +556,8 @@ static const struct problem_row {
      "the partner has lost its disk. Replay this mail, and name the partner's host: clusterctl "
      "queue takeover HOST --plan"},
     {PROBLEM_REPLAY, CAUSE_NONE, "%u {message waits|messages wait} for the replay",
-     "wait. Mail of a user who has no home yet follows when the user has one"},
+     "wait. Mail of a user who has no home yet follows when the user has one. That of a disabled "
+     "account waits for it for two days"},
     {PROBLEM_REPLAY, CAUSE_REFUSED,
      "%u {message waits|messages wait} for the replay. That of %n has failed: %n",
      "check that Postfix runs on that host, and " CONFIGURE ". The feed tries again"},

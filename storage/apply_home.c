@@ -113,6 +113,8 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64
                          .ended_ms = owner.home.ended_ms,
                          .absences = owner.home.absences,
                          .inbox = owner.home.inbox,
+                         .doubted = owner.home.doubted,
+                         .renamed = owner.home.renamed,
                          .uncopied = owner.home.uncopied != 0 ? UNCOPIED_ELSEWHERE : UNCOPIED_NONE,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
@@ -203,8 +205,7 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
         return a->rows->failed;
     }
     const struct home *h = &owner.home;
-    bool same_person = c->repair == REPAIR_NONE && !c->planned && store != h->store &&
-                       h->account == ACCOUNT_OPEN && !uuid_zero(&h->inbox);
+    bool same_person = c->repair == REPAIR_NONE && !c->planned && store != h->store && h->doubted;
     if (c->repair == REPAIR_NONE && !same_person &&
         is_ordered(h, store, c->planned && store != h->store)) {
         return OK; /* a repeated command */
@@ -219,7 +220,10 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
     if (c->repair_store[0] != '\0' && repair_store(a, c->repair_store) == 0) {
         return apply_refuse(a, REFUSAL_STORE_UNKNOWN);
     }
-    owner.home.inbox = same_person ? (struct uuid){0} : h->inbox;
+    if (same_person) {
+        owner.home.doubted = false;
+        owner.home.inbox = h->account == ACCOUNT_OPEN ? (struct uuid){0} : h->inbox;
+    }
     order(a, user, &owner, store, c);
     return OK;
 }
@@ -403,6 +407,7 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
     bool leaves = owner.home.account == ACCOUNT_OPEN && c->state != ACCOUNT_OPEN;
     if (c->state != ACCOUNT_ABSENT) {
         owner.home.inbox = uuid_of(c->inbox.data, c->inbox.len);
+        owner.home.doubted = !uuid_zero(&owner.home.inbox);
         owner.home.uncopied = UNCOPIED_NONE;
     } else if (c->written_ms > (leaves ? sum_up_mail(a, &owner) : 0)) {
         owner.home.uncopied = UNCOPIED_AT_HOME;
@@ -417,6 +422,7 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
     struct home h = owner.home;
     uint64_t ended_ms = c->ended_ms < now_ms ? c->ended_ms : now_ms;
     h.account = (uint8_t)c->state;
+    h.renamed = c->renamed == RENAMED_WAITS || (h.renamed && c->renamed != RENAMED_OVER);
     h.absences += leaves && h.absences < UINT32_MAX;
     h.ended_ms = ended_ms > h.ended_ms ? ended_ms : h.ended_ms;
     h.repair = c->state == ACCOUNT_OPEN ? h.repair : REPAIR_NONE;

@@ -48,8 +48,8 @@ enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, 
     struct mailbox_row m;
     struct key from = key_u32(owner->number);
     *out_end = owner->stage != OWNER_LIVES ||
-               (owner->home.account != ACCOUNT_ABSENT && owner->left_ms != 0 &&
-                owner->left_ms + USER_LEFT_MS <= now_ms);
+               (owner->home.account != ACCOUNT_ABSENT && !owner->home.renamed &&
+                owner->left_ms != 0 && owner->left_ms + USER_LEFT_MS <= now_ms);
     if (*out_end || owner->mailboxes == 0) {
         return OK;
     }

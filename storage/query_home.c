@@ -35,6 +35,8 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->absences = row->absences;
         h->unraised = row->unraised;
         h->uncopied = row->uncopied;
+        h->doubted = row->doubted;
+        h->renamed = row->renamed;
         if (!uuid_zero(&row->inbox)) {
             h->inbox = query_data(q, (struct bytes){row->inbox.bytes, sizeof(row->inbox)});
         }

@@ -296,7 +296,8 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     wbytes(&p, r->site.data, r->site.size);
     /* Each optional part needs all those before it. */
     bool repairs = r->home.repair != 0;
-    bool has_mail = !uuid_zero(&r->home.inbox) || r->home.uncopied != 0;
+    uint8_t marks = (uint8_t)(r->home.uncopied | r->home.doubted << 2 | r->home.renamed << 3);
+    bool has_mail = !uuid_zero(&r->home.inbox) || marks != 0;
     bool tells = has_mail || r->home.absences != 0 || r->home.unraised || r->home.ended_ms != 0;
     bool names_copy = tells || (repairs && r->home.repair_store != 0);
     if (tells || repairs || r->moves_to != 0 || r->home.arrived || r->home.stage != 0 ||
@@ -323,7 +324,7 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
         w32(&p, r->home.absences);
     }
     if (has_mail) {
-        w8(&p, r->home.uncopied);
+        w8(&p, marks);
         wbytes(&p, r->home.inbox.bytes, sizeof(r->home.inbox));
     }
     return (size_t)(p.at - out);
@@ -370,7 +371,10 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.ended_ms = more ? r64(&e) : 0;
     out_r->home.absences = more ? r32(&e) : 0;
     more = e.left > 0;
-    out_r->home.uncopied = more ? r8(&e) : 0;
+    bits = more ? r8(&e) : 0;
+    out_r->home.uncopied = bits & 3;
+    out_r->home.doubted = (bits & 4) != 0;
+    out_r->home.renamed = (bits & 8) != 0;
     struct bytes inbox = rbytes(&e, more ? sizeof(struct uuid) : 0);
     out_r->home.inbox = uuid_of(inbox.data, inbox.size);
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);

@@ -192,6 +192,7 @@ struct home {
     bool unraised;            /* the user was absent when the store became the home */
     struct uuid inbox;        /* see Home.inbox in proto/api.proto; zero: none */
     uint8_t uncopied;         /* enum uncopied of proto/states.h */
+    bool doubted, renamed;    /* as in that message */
 };
 enum owner_stage {
     OWNER_LIVES,

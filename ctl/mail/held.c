@@ -149,7 +149,7 @@ static enum status former_find(struct ctl *c, struct former *f)
         struct uuid lost = uuid_of(h->inbox.data, h->inbox.len);
         snprintf(f->home, sizeof(f->home), "%s", h->store);
         f->absences = h->absences;
-        f->exists |= h->account == ACCOUNT_OPEN && !uuid_zero(&lost);
+        f->exists |= h->doubted;
         reported_ms = h->since_ms > reported_ms ? h->since_ms : reported_ms;
         for (size_t i = 0; i < p.page->n_mailboxes; i++) {
             const Mq__Mailbox *m = p.page->mailboxes[i];
@@ -210,7 +210,7 @@ static enum status former_end(struct plan *p, const struct former *f)
         if (burst_end(&b) != OK || former_find(p->c, &now) != OK) {
             return p->c->error.status;
         }
-        if (now.absences != f->absences) {
+        if (now.absences != f->absences || now.mailboxes == 0) {
             return OK;
         }
     }

@@ -46,7 +46,7 @@ static void take_user(const Mq__UserHoldings *from, struct subject *out_u)
     u->repair = h->repair;
     u->account = h->account;
     u->uncopied = h->account == ACCOUNT_ABSENT && h->uncopied != UNCOPIED_NONE;
-    u->has_former_inbox = h->account == ACCOUNT_OPEN && h->inbox.len > 0;
+    u->has_former_inbox = h->doubted;
     u->repair_ms = h->repair_ms;
     u->undeletes = h->repair != REPAIR_NONE && undelete_decode(h->undelete).since_ms != 0;
     u->mailboxes = from->mailboxes;

@@ -161,7 +161,7 @@ static enum status read_folders(void *arg, size_t number, Mq__QueryResult *first
         }
         snprintf(u->home, sizeof(u->home), "%s", h->store);
         u->generation = h->generation;
-        u->has_former_inbox = h->account == ACCOUNT_OPEN && h->inbox.len > 0;
+        u->has_former_inbox = h->doubted;
         for (size_t i = 0; i < p.page->n_mailboxes && p.status == OK; i++) {
             const Mq__Mailbox *m = p.page->mailboxes[i];
             struct folder f = {.user = u,

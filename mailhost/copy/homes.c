@@ -423,6 +423,8 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     u->account.ended_ms = row->ended_ms;
     u->account.absences = row->absences;
     u->account.inbox = uuid_of(row->inbox.data, row->inbox.len);
+    u->account.doubted = row->doubted;
+    u->account.renamed = row->renamed;
     u->account.uncopied = (enum uncopied)row->uncopied;
     u->read_ms = read_ms;
     u->homeless = false;

@@ -65,16 +65,18 @@ struct home_user {
     uint64_t reclaim_ms; /* for mailhost/reclaim.h: the next try */
     unsigned failures;
     struct {                         /* for mailhost/accounts.h */
-        enum account_state recorded; /* these five are as in the record */
+        enum account_state recorded; /* these seven are as in the record */
         uint64_t ended_ms;
         uint32_t absences;
         struct uuid inbox;
         enum uncopied uncopied;
+        bool doubted, renamed;
         struct account_answer found; /* by the last look of the helper */
         uint64_t found_ms;           /* since when the looks find that state */
         uint64_t looked_ms;          /* 0: there was no look */
         uint64_t settled_ms;         /* ended_ms at that look */
         struct uuid visited;         /* the INBOX, as the roster had it then */
+        bool was_renamed;            /* `renamed` at that look */
         bool was_replaced;           /* the same */
         bool is_doubted;             /* a takeover has not found the user */
         struct list due;
@@ -191,11 +193,6 @@ static inline bool homes_synced(const struct homes *h, const struct home_user *u
 static inline bool homes_settled(const struct home_user *u, uint64_t ended_ms)
 {
     return ended_ms <= u->account.settled_ms;
-}
-/* The name is in use, and the home lacks an INBOX that it had. That may be another person's. */
-static inline bool homes_has_former_inbox(const struct home_user *u)
-{
-    return u->account.recorded == ACCOUNT_OPEN && !uuid_zero(&u->account.inbox);
 }
 /* Does this store lack the mail of an absent account, as far as the last look knows? */
 static inline bool homes_lacks_inbox(const struct home_user *u)

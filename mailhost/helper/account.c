@@ -26,6 +26,7 @@ struct look {
     int top, notes; /* the kept directory, and KEPT_ACCOUNTS in it; -1: there is none */
     struct account_note noted;
     struct account_note now; /* as Dovecot has the user; NOTE_NONE: it has no such user */
+    struct uuid lost;        /* as in struct account_answer */
 };
 
 static int make_directory(int parent, const char *name)
@@ -216,29 +217,18 @@ static struct sample sample_others(struct look *l, uint64_t before_ms)
 
 static bool has_gone(const struct account_note *n)
 {
-    return access(n->moved[0] != '\0' ? n->moved : n->sign, F_OK) != 0 && errno == ENOENT;
-}
-
-/* A renamed account that is still disabled has only its former name, so that name keeps it. */
-static bool has_left(const struct look *l)
-{
-    char name[USER_NAME_MAX + 1];
-    const struct account_note *n = &l->noted;
-    return has_gone(n) || (n->moved[0] != '\0' && find_other_name(l, &n->inbox, name));
+    return access(n->sign, F_OK) != 0 && errno == ENOENT;
 }
 
 /* The user is absent, or has just come back. */
 static bool judge_absence(struct look *l)
 {
     struct account_note *n = &l->noted;
-    if (l->now.state == NOTE_NONE && !uuid_zero(&n->inbox) && has_gone(n) &&
-        account_files_find(n, l->dovecot->user)) {
-        (void)account_note_write(l->notes, l->dovecot->user, n);
-    }
-    bool lacks = l->now.state == NOTE_NONE ? has_left(l) : !uuid_equal(&l->now.inbox, &n->inbox);
+    bool lacks = l->now.state == NOTE_NONE ? has_gone(n) : !uuid_equal(&l->now.inbox, &n->inbox);
     if (uuid_zero(&n->inbox) || !lacks || account_mount(n->sign) != n->mount) {
         return true;
     }
+    (void)account_files_find(n, l->dovecot->user);
     struct sample others = sample_others(l, n->absent_ms);
     if (others.lost > others.whole) {
         n->inbox = (struct uuid){0};
@@ -372,12 +362,61 @@ static bool note_user(struct look *l)
 static bool has_lost_inbox_alone(struct look *l)
 {
     const struct account_note *n = &l->noted;
+    bool is_older = !uuid_zero(&l->now.inbox) && /* Dovecot puts the time into a GUID */
+                    get_le32(l->now.inbox.bytes + 4) < get_le32(n->inbox.bytes + 4);
     if (n->state != NOTE_LIVES || l->now.state != NOTE_LIVES || l->now.mount != n->mount ||
-        l->now.identity == n->identity || uuid_equal(&l->now.inbox, &n->inbox)) {
+        l->now.identity == n->identity || uuid_equal(&l->now.inbox, &n->inbox) ||
+        uuid_zero(&n->inbox) || is_older ||
+        l->dovecot->config->inbox_replaced != INBOX_REPLACED_HOLD) {
         return false;
     }
     struct sample others = sample_others(l, 0);
     return others.whole > others.lost;
+}
+
+/* ---- a directory that was only renamed ---- */
+
+/* The administrator may rename the directory once more, or put it back. A note whose
+ * directory has gone has its `sign` as `moved`. */
+static bool waits_for_name(const struct look *l, int ended, struct account_note *n)
+{
+    char name[USER_NAME_MAX + 1];
+    if (strcmp(n->moved, n->sign) != 0 && account_identity(n->moved) != n->identity &&
+        account_mount(n->moved) == n->mount) {
+        if (!account_files_find(n, l->dovecot->user)) {
+            memcpy(n->moved, n->sign, sizeof(n->moved));
+        }
+        (void)account_note_write(ended, ENDED_NOTE, n);
+    }
+    return strcmp(n->moved, n->sign) != 0 && !find_other_name(l, &n->inbox, name);
+}
+
+/* A disabled account may get its new name years later, so its copy must not expire meanwhile. The
+ * retention begins anew when that ends. Returns what this store knows. */
+static enum renamed follow_renamed(const struct look *l, const struct account_question *q)
+{
+    char path[PATH_MAX];
+    struct account_note n;
+    enum renamed found = RENAMED_UNKNOWN;
+    text_format(path, sizeof(path), KEPT_ENDED "/%s", l->dovecot->user);
+    DIR *d = l->notes >= 0 ? fdopendir(openat(l->top, path, DIRECTORY | O_NOFOLLOW)) : NULL;
+    for (const struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
+        int ended = e->d_name[0] != '.' ? openat(dirfd(d), e->d_name, DIRECTORY | O_NOFOLLOW) : -1;
+        account_note_read(ended, ENDED_NOTE, &n);
+        if (q->renamed == RENAMED_WAITS) {
+            (void)mknodat(ended, KEPT_HELD, S_IFREG | 0600, 0);
+        } else if (q->renamed == RENAMED_OVER) {
+            (void)unlinkat(ended, KEPT_HELD, 0);
+        }
+        if (n.moved[0] != '\0' && found != RENAMED_WAITS) {
+            found = waits_for_name(l, ended, &n) ? RENAMED_WAITS : RENAMED_OVER;
+        }
+        close(ended);
+    }
+    if (d != NULL) {
+        closedir(d);
+    }
+    return found;
 }
 
 /* ---- the tasks ---- */
@@ -415,7 +454,11 @@ static bool look_at(struct look *l, const struct account_question *q)
             return cannot_note(l);
         }
     }
-    if (!known || q->replaced || (n->state == NOTE_GONE && !uuid_equal(&l->now.inbox, &n->inbox))) {
+    if (q->at_home && has_lost_inbox_alone(l)) {
+        l->lost = n->inbox;
+    }
+    if (!known || q->replaced || !uuid_zero(&l->lost) ||
+        (n->state == NOTE_GONE && !uuid_equal(&l->now.inbox, &n->inbox))) {
         return true;
     }
     welcome(l);
@@ -434,7 +477,7 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     (void)flock(l.notes, LOCK_EX);
     account_note_read(l.notes, s->user, &l.noted);
     bool unchanged = q->only_files && n->state == NOTE_LIVES && n->absent_ms != 0 &&
-                     (uuid_zero(&n->inbox) || !has_left(&l));
+                     (uuid_zero(&n->inbox) || !has_gone(n));
     bool done = unchanged || look_at(&l, q);
     *out = (struct account_answer){.absent_ms = n->absent_ms,
                                    .ended_ms = n->ended_ms,
@@ -442,12 +485,11 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
                                             : l.now.state == NOTE_NONE ? ACCOUNT_ABSENT
                                                                        : ACCOUNT_OPEN};
     const struct account_note *seen = l.now.state == NOTE_NONE ? n : &l.now;
-    if (!has_gone(seen)) {
+    if (!has_gone(seen) || seen->moved[0] != '\0') {
         out->inbox = seen->inbox;
     }
-    if (done && q->replaced && has_lost_inbox_alone(&l)) {
-        out->lost = n->inbox;
-    }
+    out->lost = l.lost;
+    out->renamed = follow_renamed(&l, q);
     if (done && q->at_home && out->state == ACCOUNT_ABSENT) {
         out->written_ms = account_files_written_ms(
             n, q->reported_ms < n->absent_ms ? q->reported_ms : n->absent_ms);

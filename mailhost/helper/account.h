@@ -5,7 +5,7 @@
  *   it no longer does            the account is absent. A disabled one looks like that for years
  *   the mail has gone, too       the account has ended. Only the word of its home counts
  *   the record says that         each copy moves to the kept mail (kept.h), and expires there
- *   the mail has only moved      the account is still absent: it may come back under a new name
+ *   the mail has only moved      the same, but no copy expires before it has its new name
  *   its INBOX has another name   the account was renamed, and takes its copy and kept mail along
  *
  * An absent account does not end while its disk is not mounted. It never ends if most other users

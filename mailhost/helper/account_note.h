@@ -34,7 +34,7 @@ struct account_note {
     char sign[PATH_MAX]; /* a directory that exists as long as the INBOX does */
     unsigned places_n;
     char places[ACCOUNT_PLACES_MAX][PATH_MAX]; /* directories that belong to this account alone */
-    char moved[PATH_MAX]; /* where `sign` is since a rename of the absent account; or empty */
+    char moved[PATH_MAX]; /* of an ended account: where `sign` is since a rename; or empty */
 };
 
 /* A file that is missing or damaged gives NOTE_NONE. */

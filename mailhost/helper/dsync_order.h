@@ -82,6 +82,7 @@ struct account_question {
     uint64_t ended_ms;    /* as the record has it */
     uint64_t reported_ms; /* wall clock. The record has all messages up to then; 0: not known */
     uint8_t at_home;
+    uint8_t renamed;    /* enum renamed, as the record has it */
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */
     uint8_t home_lives; /* at another store, so mail that has gone here ends no account */
     uint8_t only_files; /* Dovecot is not asked while the mail of an absent user is still there */
@@ -92,8 +93,9 @@ struct account_answer {
     uint64_t ended_ms;   /* the last end of this name that a record has had */
     uint64_t written_ms; /* of an absent user at home: its newest message after reported_ms; or 0 */
     struct uuid inbox;   /* of this store, or for an absent user as noted; zero: it has none */
-    struct uuid lost; /* with `replaced`: the noted INBOX, if most other users still have theirs */
-    uint32_t state;   /* enum account_state */
+    struct uuid lost;    /* the noted INBOX, if this user alone has lost it at home */
+    uint32_t renamed;    /* enum renamed */
+    uint32_t state;      /* enum account_state */
 };
 
 struct dsync_order {

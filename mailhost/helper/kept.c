@@ -336,7 +336,9 @@ static void expire_ended(int top, time_t before)
     for (const char *user; (user = next_name(all)) != NULL;) {
         DIR *d = open_directory(dirfd(all), user);
         for (const char *account; (account = next_name(d)) != NULL;) {
-            (void)(is_older(dirfd(d), account, before) &&
+            char held[PATH_MAX];
+            text_format(held, sizeof(held), "%s/" KEPT_HELD, account);
+            (void)(is_older(dirfd(d), account, before) && faccessat(dirfd(d), held, F_OK, 0) != 0 &&
                    erase_tree(dirfd(d), account, 0, true, &files));
         }
         if (d != NULL) {

@@ -26,6 +26,10 @@ static int try_login(struct doveadm_server *s)
                                              ("rip=" CLIENT), "-x", "no-penalty", name, "probe"),
                                        STDOUT_FILENO, said, sizeof(said));
     if (strstr(said, "  code=temp_fail\n") != NULL || strstr(said, "  temp\n") != NULL) {
+        if (doveadm_server_spawn(s, WORDS("auth", "lookup", s->user), STDOUT_FILENO, said,
+                                 sizeof(said))) {
+            return SELF_PROBE_PASSED; /* an earlier passdb has the users */
+        }
         (void)doveadm_server_fail(s, DSYNC_FAILED, "a passdb does not answer");
         return SELF_PROBE_NO_LOGIN;
     }

@@ -2,6 +2,7 @@
  * account, and change no mailbox.
  *
  *   1. A login with a name that does not exist. Each passdb must answer that it lacks the name.
+ *      If one fails, another one must have a real user.
  *   2. The userdb must answer for a real user.
  *   3. The disk of that user must take a file without a name, and sync it. */
 #ifndef MQ_MAILHOST_HELPER_SELF_PROBE_STEPS_H

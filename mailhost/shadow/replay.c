@@ -86,6 +86,7 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
     bool has_new_owner = u != NULL && u->account.recorded == ACCOUNT_OPEN;
     struct replay_facts f = {.successor = next != NULL && next->size > 0,
                              .has_user = u != NULL,
+                             .absent = u != NULL && u->account.recorded == ACCOUNT_ABSENT,
                              .expands = n->in_file && local_domains_have(&r->local, n->address),
                              .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags ||
                                           (u != NULL && !r->takes_mail(r, u, restored)),
@@ -356,13 +357,16 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
 {
     struct replay *r = l->replay;
     struct shadow **all = (void *)l->shadows.data;
+    bool is_absent = /* the record learns that within a sweep */
+        !whole && l->dsync.end == DSYNC_NO_USER && l->user->account.recorded != ACCOUNT_ENDED;
     for (size_t i = 0; i < l->shadows.size / sizeof(struct shadow *); i++) {
         struct shadow *x = all[i];
         bool has = whole && has_id(found, x->id);
         x->users--;
         for (struct note *n = x->notes; n < x->notes + x->notes_n && !r->canceled; n++) {
             enum replay_step step = n->user == l->user ? step_of(r, x, n) : REPLAY_SKIP;
-            if (step == REPLAY_LOOK) {
+            if (step == REPLAY_LOOK &&
+                !(is_absent && replay_awaits_account(n, clock_wall_ms(&clock_system)))) {
                 n->looks = (uint8_t)(whole ? REPLAY_LOOKS : n->looks + 1u);
             } else if (step == REPLAY_CHECK) {
                 n->checks_left = (uint8_t)(has ? 0 : n->checks_left - 1u);

@@ -253,15 +253,19 @@ def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijin
     new_name = "married@beijing.test"
     start(sites, ledger)
 
-    print("A disabled account is renamed, and stays disabled.")
+    print("A disabled account is renamed, and stays disabled for longer than the retention.")
     copy = (shanghai.dovecot.home(renamed) / "Maildir").stat().st_ino
     remove(sites, renamed, removed)
     beijing.dovecot.home(renamed).rename(beijing.dovecot.home(new_name))
-    wait_for_sweeps(beijing)
-    assert (ended(shanghai), without_copy(cluster)) == ([], 0)
+    eventually(lambda: ended(shanghai))
+    for retention in ("2s", "7d"):
+        shanghai.feed.stop()
+        shanghai.feed.settings["copy.retention"] = retention
+        shanghai.feed.start()
+        shanghai.feed.wait_for_sweeps(2)
     add(sites, new_name)
     sites.wait_until_equal(new_name)
-    wait_until(sites, renamed, "ended")
+    eventually(lambda: not list(shanghai.dovecot.kept.glob(".ended/*/*/held")))
     assert (shanghai.dovecot.home(new_name) / "Maildir").stat().st_ino == copy
 
     print("The record forgets two users before the feed has seen their mail go.")

@@ -239,12 +239,16 @@ def test_a_disabled_account_that_is_still_listed_disturbs_no_failover(sites, bei
 def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, shanghai, cluster,
                                                               lab, ledger, full):
     """No feed has seen these names vanish, or has the mail to compare."""
-    given, damaged, uncopied, reused = (f"{name}@beijing.test" for name in
-                                        ("given", "damaged", "uncopied", "reused"))
-    stay = [f"stays{n}@beijing.test" for n in range(3)]
-    office = Office(sites, ledger, full, [given, damaged, uncopied, reused, CHEN, *stay])
+    users = [f"{name}@beijing.test" for name in
+             "given damaged reused removed disabled uncopied archived paused".split()]
+    given, damaged, reused, removed, disabled, uncopied, archived, paused = users
+    waiting = users[:5]
+    stay = [f"stays{n}@beijing.test" for n in range(4)]
+    office = Office(sites, ledger, full, [*users, CHEN, *stay])
     for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=8)
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=13)
+    office.disables(archived)
+    beijing.dovecot.home(archived).rename(beijing.dovecot.home("archive"))
     office.disables(uncopied)
     office.wait_until(uncopied, "absent")
     shutil.rmtree(shanghai.dovecot.home(uncopied))  # as after a new disk
@@ -254,22 +258,40 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     shanghai.dovecot.replace_home(reused, left_over)
     shanghai.dovecot.adm(f"mailbox update -u {reused} --uid-validity {2**30} INBOX")
     ledger.forget(given)
-    for user in (given, damaged):
+    cluster.change(f"user remove {removed}", confirm=removed)
+    for user in (given, damaged, removed, disabled):
         eventually(lambda: shutil.rmtree(beijing.dovecot.home(user)), equals=None)
-    ledger.client(given).gets_mail(at=beijing)
-    for user in (given, damaged):
+    for user in (given, removed, disabled):
+        ledger.client(user).gets_mail(at=beijing)
+    for user in (given, damaged, removed, disabled):
         eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
+    office.disables(disabled)
+    office.wait_until(disabled, "absent")
+    copy_again = shadows.stop_copying(paused, to=shanghai)
+    [last] = ledger.client(paused).gets_mail(at=beijing)
+    eventually(lambda: last in ledger.client(paused).reads(at=beijing))
+    delivered = time.time()
+    eventually(lambda: f"to=<{paused}>" in beijing.postfix.log() and time.time() > delivered + 3)
 
-    print("Beijing burns. Three users wait, and status has a command for each answer.")
+    print("Beijing burns. Five users wait, and status has a command for each answer.")
     beijing.burn()
+    copy_again()
+    on_leave = office.disables(paused)
     eventually(lambda: ledger.client(stay[0]).logs_in(shanghai), seconds=120)
-    eventually(lambda: re.search("3 users wait.*former owner",
+    eventually(lambda: re.search("5 users wait.*former owner",
                                  cluster.findings()["MQ-HOME-WAITS"]["text"]))
-    assert not any(ledger.client(user).logs_in(shanghai) for user in (given, damaged, reused))
+    assert not any(ledger.client(user).logs_in(shanghai) for user in waiting)
     cluster.change(f"held release {given}", confirm=given)
     cluster.change(f"failover --user {damaged} --old-host-is-off burnt", confirm=damaged)
     for client in (ledger.client(given), ledger.client(damaged)):
         eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted)
+
+    print("The last message of a disabled account has waited for it. An archive stays closed.")
+    office.wait_until(paused, "absent")
+    office.enables(on_leave)
+    eventually(lambda: set(on_leave.reads(at=shanghai)), equals=on_leave.accepted)
+    office.database.change("UPDATE mailbox SET active = 1 WHERE email = ?", archived)
+    eventually(lambda: ledger.client(archived).reads(at=shanghai), equals=[])
 
     print("A new person gets a name whose old mail is only in Beijing. Then Beijing returns.")
     office.database.change("UPDATE mailbox SET active = 1 WHERE email = ?", uncopied)

@@ -111,6 +111,7 @@ static void a_copy_that_may_be_of_a_former_owner_waits(void)
 {
     static const struct row rows[] = {
         {{.step = TAKEOVER_ASKS, .listed = 1, .former_inbox = true}, TAKEOVER_FORMER},
+        {{.step = TAKEOVER_LISTS, .absent = true, .former_inbox = true}, TAKEOVER_FORMER},
         {{.step = TAKEOVER_ASKS, .listed = 1, .foreign_inbox = true, .foreign_mail = true},
          TAKEOVER_FORMER},
         {{.step = TAKEOVER_ASKS, .listed = 1, .foreign_inbox = true}, TAKEOVER_RAISES},
