@@ -49,10 +49,15 @@ static const char *add_senders(struct sentence *uids, const struct feed_config *
     (void)add_account(uids, c->user[0] != '\0' ? c->user : FEED_USER);
     for (unsigned i = 0; i < c->lmtp_clients.n; i++) {
         const char *name = c->lmtp_clients.items[i];
-        if (!feed_config_is_address(name) && !add_account(uids, name)) {
-            return "[routing] lmtp_clients names an account that this host does not have";
+        if (feed_config_is_address(name)) {
+            continue;
         }
-        names_one |= !feed_config_is_address(name);
+        if (add_account(uids, name)) {
+            names_one = true;
+        } else {
+            printf("[routing] lmtp_clients: this host has no account '%s'. Correct the name.\n",
+                   name);
+        }
     }
     return c->route_nat                          ? "the mail servers run in containers"
            : c->postfix && !add_postfix(uids, c) ? "postconf does not name Postfix's account"

@@ -446,8 +446,8 @@ static const struct problem_row {
     {PROBLEM_ABSENT, CAUSE_NONE,
      "%u disabled {account has|accounts have} mail at one site only, because Dovecot cannot copy "
      "an account that it does not know{:|; one is} %n",
-     "let the user databases of both sites know %n until clusterctl status is OK. If nobody needs "
-     "that mail, remove its directory at the home"},
+     "enable %n at both sites until clusterctl status is OK. If nobody needs that mail, remove its "
+     "directory at the home"},
     {PROBLEM_ABSENT, CAUSE_FORMER,
      "%u {account is|accounts are} enabled again, but this store lacks the mail from before{:|; "
      "one is} %n",

@@ -29,6 +29,7 @@ struct former {
     const char *user; /* borrowed */
     char home[NAME_SIZE];
     bool exists;       /* the name has, or had, an INBOX that the home lacks */
+    bool is_moving;    /* a takeover waits for the decision */
     uint32_t absences; /* Home.absences */
     uint64_t ended_ms; /* mail from before this time is the former owner's */
     uint64_t messages, mailboxes;
@@ -149,6 +150,7 @@ static enum status former_find(struct ctl *c, struct former *f)
         struct uuid lost = uuid_of(h->inbox.data, h->inbox.len);
         snprintf(f->home, sizeof(f->home), "%s", h->store);
         f->absences = h->absences;
+        f->is_moving = h->next[0] != '\0' && h->stage != MOVE_WAITS;
         f->exists |= h->doubted;
         reported_ms = h->since_ms > reported_ms ? h->since_ms : reported_ms;
         for (size_t i = 0; i < p.page->n_mailboxes; i++) {
@@ -186,8 +188,8 @@ static void former_plan(struct plan *p, const struct former *f)
     screen_note(p->s,
                 "the old copy goes to the kept mail, and expires there. No undelete brings it "
                 "back. The mail at the home stays");
-    screen_note(p->s, "if it is the same person, stop here: clusterctl repair %s --plan",
-                text_word(f->user, "USER"));
+    screen_note(p->s, "if it is the same person, stop here: clusterctl %s %s --plan",
+                f->is_moving ? "failover --user" : "repair", text_word(f->user, "USER"));
 }
 
 /* Each command drops only some mailboxes, and the last one counts an absence. */

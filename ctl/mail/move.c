@@ -184,6 +184,14 @@ static void show_user(struct move *m, const struct subject *u, const struct hold
                     COUNT_IF_KNOWN(lacks, old), u->messages, u->mailboxes - x->mailboxes,
                     u->mailboxes, COUNT(x->diverged, "message differs", "messages differ"));
     }
+    if (m->kind == FAILOVER && m->named.size > 0 && u->has_former_inbox) {
+        screen_note(m->plan->s,
+                    "this opens the old mail of %s. If a new person has this name, use clusterctl "
+                    "held release USER instead",
+                    u->user);
+    } else if (m->kind != FAILOVER && u->uncopied) {
+        screen_note(m->plan->s, "%s will stay at the home while the copy lacks mail", u->user);
+    }
 }
 
 /* shard: NULL for a named user. A switchover loses no mail, so new mail keeps its hash. */

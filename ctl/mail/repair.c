@@ -303,9 +303,9 @@ static void show_ages(struct repairs *m, struct screen *s)
 static enum status describe_repair(struct repairs *m, struct screen *s)
 {
     if (!m->known) {
-        return ctl_refuse(
-            m->c, STATUS_NOT_FOUND,
-            "none of these users has a copy. clusterctl home list names the users of each store");
+        return ctl_refuse(m->c, STATUS_NOT_FOUND,
+                          "none of these users has an open account with a copy. clusterctl home "
+                          "show USER says more");
     }
     if (m->stay == m->users_n && m->left_out[0] != '\0') {
         return ctl_refuse(m->c, STATUS_CONFLICT, "%s", m->left_out);

@@ -30,7 +30,7 @@
 
 #define KEPT_ACCOUNTS ".accounts"
 #define KEPT_ENDED    ".ended"
-#define KEPT_HELD     "held" /* an empty file; the directory of an account with it does not expire */
+#define KEPT_HELD     "held" /* an empty file; an account with it does not expire */
 /* A copy on another disk stays there under a name that begins so. KEPT_ENDED has a link to it. */
 #define KEPT_BESIDE ".mailquorum-ended-"
 

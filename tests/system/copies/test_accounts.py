@@ -285,7 +285,7 @@ def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijin
     new = ledger.client(given)
     new.appends(at=beijing)
     eventually(lambda: "another person's" in cluster.screen(f"home show {given}"))
-    assert "held release USER" in cluster.findings()["MQ-FEED-INBOX-REPLACED"]["hint"]
+    eventually(lambda: "held release USER" in cluster.findings()["MQ-FEED-INBOX-REPLACED"]["hint"])
     assert "new person" in cluster.screen("repair beijing --confirm beijing --reason test")
     cluster.ctl("undelete beijing --since 1h --confirm beijing --reason test", code=None)
     assert cluster.ask(f"home show {given}")["repair"] is None

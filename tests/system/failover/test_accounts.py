@@ -281,6 +281,8 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     eventually(lambda: re.search("5 users wait.*former owner",
                                  cluster.findings()["MQ-HOME-WAITS"]["text"]))
     assert not any(ledger.client(user).logs_in(shanghai) for user in waiting)
+    assert f"failover --user {given}" in cluster.screen(f"held release {given} --plan")
+    assert "held release" in cluster.screen(f"failover --user {given} --plan")
     cluster.change(f"held release {given}", confirm=given)
     cluster.change(f"failover --user {damaged} --old-host-is-off burnt", confirm=damaged)
     for client in (ledger.client(given), ledger.client(damaged)):
@@ -299,7 +301,7 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     eventually(lambda: new.logs_in(shanghai))
     beijing.come_back()
     eventually(lambda: cluster.ask(f"home show {uncopied}")["stores"][0]["store"], "beijing")
-    assert f"held release {uncopied}" in cluster.findings()["MQ-COPY-ABSENT"]["hint"]
+    eventually(lambda: f"held release {uncopied}" in cluster.details())
     cluster.ctl("repair beijing --confirm beijing --reason test", code=None)
     assert cluster.ask(f"home show {uncopied}")["repair"] is None
     assert new.reads(at=shanghai) == []

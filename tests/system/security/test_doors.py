@@ -147,11 +147,11 @@ def test_each_socket_knows_its_caller(sites, beijing, shanghai, cluster, ledger)
 @pytest.mark.seconds(30)
 @pytest.mark.parametrize("is_ours", [True, False])
 def test_port_24_takes_the_clients_that_root_names(sites, is_ours):
-    """The mode is `observe`, as right after `clusterctl join`."""
+    """The mode is `observe`, as right after `clusterctl join`. A mistyped name opens nothing."""
     start(sites, dovecot=routing.without_listener if is_ours else None, mode="observe")
     for site in sites:
         assert delivers(UNFOLLOWED, site, RELAY)[0] == (451 if is_ours else 250)
-        site.feed.settings["routing.lmtp_clients"] = f"{RELAY} www-data"
+        site.feed.settings["routing.lmtp_clients"] = f"{RELAY} www-dta www-data"
         site.feed.configure("--yes")
         eventually(lambda: [delivers(NOBODY, site, source)[0] for source in (STRANGER, RELAY)],
                    equals=[451, 550])
