@@ -15,6 +15,17 @@
 #define FEED_USER  "mailfeed"                          /* as mailfeed.service has it */
 #define RULES_SIZE 4096u
 
+/* A repeated SYN has the sequence number of the first one. `young` outlasts SILENCE_MS. */
+#define SYN_SET "typeof tcp sequence; flags dynamic; size 65535;"
+#define DIAL_CHAIN                                                                         \
+    "set dialled { " SYN_SET                                                               \
+    " timeout 1m; }\n"                                                                     \
+    "set young { " SYN_SET                                                                 \
+    " timeout 4500ms; }\n"                                                                 \
+    "chain dial {\n"                                                                       \
+    "tcp sequence != @dialled add @young { tcp sequence } add @dialled { tcp sequence }\n" \
+    "tcp sequence @dialled tcp sequence != @young reject with tcp reset\n}\n"
+
 static bool run_nft(const char *rules, const atomic_bool *quietly)
 {
     struct buffer said = {0};
@@ -84,26 +95,25 @@ void lmtp_firewall_set(const struct feed_config *c, const struct route_settings 
     sentence_init(&s, rules, sizeof(rules));
     sentence_init(&uids, uid_list, sizeof(uid_list));
     const char *no_senders = add_senders(&uids, c), *no_proxy = add_proxy(&uids, dovecot);
-    sentence_add(&s, NO_TABLE TABLE " {\nchain lmtp {\ntype filter hook output priority 0\n");
+    sentence_add(&s, NO_TABLE TABLE " {\n" DIAL_CHAIN);
+    sentence_add(&s, "chain lmtp {\ntype filter hook output priority 0\n");
     for (const struct route_host *h = c->routes; h < c->routes + c->routes_n; h++) {
         bool is_left_out =
             strcmp(h->store, c->store) == 0
                 ? c->lmtp_clients.n == 0 && route_settings_listens(dovecot, h->address)
                 : no_proxy != NULL;
-        if (!is_left_out) {
+        if (no_senders == NULL && !is_left_out) {
             sentence_add(&s,
                          "ip daddr %s tcp dport %u tcp flags syn meta skuid != { 0%s } "
                          "reject with tcp reset\n",
                          h->address, MAP_LMTP_PORT, uid_list);
         }
+        sentence_add(&s, "ip daddr %s tcp dport %u tcp flags syn jump dial\n", h->address,
+                     MAP_LMTP_PORT);
     }
     sentence_add(&s, "}\n}\n");
-    if (no_senders != NULL) {
-        lmtp_firewall_remove();
-    }
-    const char *why = no_senders != NULL      ? no_senders
-                      : !run_nft(rules, NULL) ? NFT " has failed"
-                                              : no_proxy;
+    bool is_set = run_nft(rules, no_senders != NULL ? &postconf_quietly : NULL);
+    const char *why = no_senders != NULL ? no_senders : !is_set ? NFT " has failed" : no_proxy;
     if (why != NULL) {
         printf("Each account of this host can deliver at port %u, because %s.\n", MAP_LMTP_PORT,
                why);

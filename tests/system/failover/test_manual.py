@@ -65,10 +65,10 @@ def test_mail_for_a_silent_site_does_not_hold_up_other_mail(sites, beijing, shan
         client.appends(at=beijing)
 
     shanghai.burn()
-    eventually(lambda: beijing.feed.events("routes.silence"))
     bo.gets_mail(at=beijing, count=20)
     anna.gets_mail(at=beijing)
     eventually(lambda: set(anna.reads(at=beijing)), equals=anna.accepted)
+    assert "timed out" not in beijing.dovecot.log().lower()  # Dovecot does that after 30 s
 
     shanghai.come_back()
     eventually(lambda: ledger.lost(beijing), equals=[])

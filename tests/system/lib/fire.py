@@ -18,6 +18,7 @@ TABLE = """table ip burnt-{machine} {{
   set connections {{ type ipv4_addr . inet_service . ipv4_addr . inet_service; }}
   chain input {{
     type filter hook input priority 0
+    tcp sport 24 tcp flags rst tcp sequence 0 accept  # the caller's own rule has sent it
     ip saddr @hosts drop
     ip daddr @hosts drop
     ip saddr . tcp sport @ports drop
