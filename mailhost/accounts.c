@@ -3,8 +3,11 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/log_line.h"
+#include "base/text.h"
 #include "mailhost/cluster/user_record.h"
+#include "mailhost/helper/orphans.h"
 
 /* ---- decisions ---- */
 
@@ -12,7 +15,7 @@
  * record, so the home tells an end also if the record has forgotten the user. */
 bool accounts_must_tell(const struct accounts_facts *f)
 {
-    if (!f->at_home || !f->looked || f->unsettled) {
+    if (!f->at_home || !f->looked || f->unsettled || f->unasked) {
         return false;
     }
     if (f->found == ACCOUNT_ENDED || f->forgotten) {
@@ -20,6 +23,13 @@ bool accounts_must_tell(const struct accounts_facts *f)
     }
     return f->has_news || (f->found == ACCOUNT_OPEN ? f->recorded != ACCOUNT_OPEN || f->wakes
                                                     : f->recorded == ACCOUNT_OPEN);
+}
+
+/* A home that opens the account would overwrite the answer, so a copy asks after that. */
+bool accounts_must_ask(const struct accounts_facts *f)
+{
+    return f->unasked && !f->asked && !f->forgotten &&
+           (f->recorded == ACCOUNT_OPEN || f->at_home || f->takes_over);
 }
 
 enum accounts_work accounts_plan(const struct accounts_facts *f)
@@ -31,7 +41,8 @@ enum accounts_work accounts_plan(const struct accounts_facts *f)
                    : ACCOUNTS_NOTHING;
     }
     if (f->unsettled || accounts_must_tell(f) || f->missing != was_missing ||
-        f->found == ACCOUNT_ENDED || f->renamed != f->was_renamed) {
+        f->found == ACCOUNT_ENDED || f->renamed != f->was_renamed || accounts_must_ask(f) ||
+        (f->unasked && f->asked)) {
         return ACCOUNTS_LOOK;
     }
     if (!f->missing) {
@@ -61,7 +72,8 @@ static bool has_news(const struct accounts *a, const struct home_user *u)
 {
     const struct account_answer *found = &u->account.found;
     struct uuid former = former_inbox(a, u);
-    if (found->renamed == (u->account.renamed ? RENAMED_OVER : RENAMED_WAITS)) {
+    if (found->renamed == (u->account.renamed ? RENAMED_OVER : RENAMED_WAITS) ||
+        (found->renamed != RENAMED_UNKNOWN && found->heir != u->account.heir)) {
         return true;
     }
     if (found->state == ACCOUNT_OPEN) { /* an operator may have opened a closed user elsewhere */
@@ -77,12 +89,17 @@ static bool is_at_home(const struct accounts *a, const struct home_user *u)
     return strcmp(u->home.store, a->homes->config->store) == 0;
 }
 
+static bool is_missing(const struct accounts *a, const struct feed_user *listed)
+{
+    return listed == NULL || (int32_t)(listed->seen - *a->sweep) < 0 || listed->unknown > 0;
+}
+
 static struct accounts_facts facts_of(const struct accounts *a, const struct home_user *u)
 {
     const struct feed_user *listed = roster_find(a->roster, u->name);
     struct accounts_facts f = {
         .at_home = is_at_home(a, u),
-        .missing = listed == NULL || (int32_t)(listed->seen - *a->sweep) < 0 || listed->unknown > 0,
+        .missing = is_missing(a, listed),
         .unsettled = !homes_settled(u, u->account.ended_ms),
         .wakes = u->home.unraised && !u->home.closed && !list_linked(&u->leave),
         .forgotten = u->homeless || u->read_ms == 0,
@@ -90,6 +107,9 @@ static struct accounts_facts facts_of(const struct accounts *a, const struct hom
         .renamed = u->account.renamed,
         .was_renamed = u->account.was_renamed,
         .has_news = has_news(a, u),
+        .unasked = u->account.found.unasked != 0,
+        .asked = u->account.asked || (is_at_home(a, u) && !u->home.unraised),
+        .takes_over = u->fails_over && list_linked(&u->move),
         .looked = u->account.looked_ms != 0,
         .found = (enum account_state)u->account.found.state,
         .recorded = u->account.recorded};
@@ -108,10 +128,15 @@ static struct accounts_facts facts_of(const struct accounts *a, const struct hom
 static void on_told(struct call *c)
 {
     struct accounts *a = c->arg;
-    const struct home_user *u = container_of(c, struct accounts_tell, call)->user;
+    const struct accounts_tell *t = container_of(c, struct accounts_tell, call);
+    struct home_user *u = t->user;
     log_info("event=account.told user=%s account=%s status=%s", u->name,
-             words_account(u->account.found.state), status_name(c->status));
+             t->finds ? "found" : words_account(u->account.found.state), status_name(c->status));
     homes_ask(a->homes, u->name);
+    if (t->finds && c->status == OK) {
+        u->account.asked = true;
+        accounts_touch(a, u);
+    }
 }
 
 /* NULL: all are under way. */
@@ -125,17 +150,17 @@ static struct accounts_tell *free_tell(struct accounts *a)
     return NULL;
 }
 
-/* forgotten: the user needs a home first. The end follows when the record has that. */
-static void tell(struct accounts *a, struct home_user *u, bool forgotten)
+static void tell(struct accounts *a, struct home_user *u, enum home_word word)
 {
     Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
     Mq__Account account = MQ__ACCOUNT__INIT;
     const struct account_answer *found = &u->account.found;
     struct accounts_tell *t = free_tell(a);
-    struct uuid former = former_inbox(a, u);
+    struct uuid former = word == HOME_FINDS ? found->inbox : former_inbox(a, u);
     bool has_ended = found->state == ACCOUNT_ABSENT && u->account.recorded == ACCOUNT_ENDED;
     account.state = has_ended ? ACCOUNT_ENDED : found->state;
     account.renamed = found->renamed;
+    account.heir = found->heir;
     account.ended_ms = found->state == ACCOUNT_ENDED ? found->absent_ms : found->ended_ms;
     account.inbox = (ProtobufCBinaryData){uuid_zero(&former) ? 0 : sizeof(former), former.bytes};
     /* The feed's own time is exact. A report of the record may have missed a message. */
@@ -143,21 +168,61 @@ static void tell(struct accounts *a, struct home_user *u, bool forgotten)
         found->written_ms != 0 && a->question.reported_ms != 0 ? UINT64_MAX : found->written_ms;
     m.user = u->name;
     m.store = (char *)a->homes->config->store;
-    m.word = forgotten ? HOME_BEGINS : HOME_TELLS;
+    m.word = word;
     m.account = &account;
-    *t = (struct accounts_tell){{.done = on_told, .arg = a}, u};
+    *t = (struct accounts_tell){{.done = on_told, .arg = a}, u, word == HOME_FINDS};
     (void)user_record_confirm(&t->call, a->homes->uplink, &m);
+}
+
+/* ---- accounts from before the first look ---- */
+
+static void on_searched(struct accounts *a, struct buffer *names)
+{
+    char *rest = buffer_append(names, "", 1) == OK ? (char *)names->data : NULL;
+    const char *name, *one = NULL;
+    uint64_t n = 0;
+    while ((name = strsep(&rest, "\n")) != NULL && rest != NULL) {
+        if (is_missing(a, roster_find(a->roster, name)) &&
+            feed_config_follows(a->homes->config, name)) {
+            one = n++ == 0 ? name : one;
+        }
+    }
+    if (n > 0) {
+        problem_raise(
+            a->homes->problems, PROBLEM_ABSENT, "orphans", clock_wall_ms(&clock_system),
+            &(struct problem_facts){.cause = CAUSE_UNLISTED, .names = {one, one}, .numbers = {n}});
+    } else if (name != NULL && strcmp(name, ORPHANS_END) == 0) {
+        problem_clear(a->homes->problems, PROBLEM_ABSENT, "orphans");
+        a->search_ms = uv_now(a->homes->loop) + ACCOUNTS_AGAIN_MS;
+    }
+}
+
+/* Each sweep searches, until a whole list has no orphan. Each order needs the name of a user. */
+static void search(struct accounts *a, struct home_user *any)
+{
+    if (a->copies && a->searched != *a->sweep && uv_now(a->homes->loop) >= a->search_ms &&
+        dsync_start(&a->helper, DSYNC_ORPHANS, any->name, NULL, NULL) == OK) {
+        a->searched = *a->sweep;
+        a->user = any;
+    }
 }
 
 /* ---- looks ---- */
 
-/* A user database that lists nobody is an accident, and the visits hold the mail. */
+/* A user database that lists nobody is an accident, and the visits hold the mail. A user whom the
+ * record has forgotten needs a home first. The end follows when the record has that. */
 static void on_looked(struct dsync *d)
 {
     struct accounts *a = container_of(d, struct accounts, helper);
     struct home_user *u = a->user;
     struct account_answer answer;
     a->user = NULL;
+    if (d->task == DSYNC_ORPHANS) {
+        if (d->end == DSYNC_OK) {
+            on_searched(a, &d->state);
+        }
+        return;
+    }
     if (d->end != DSYNC_OK || d->state.size != sizeof(answer)) {
         if (a->is_on && (u->account.ended_ms != 0 || u->account.recorded != ACCOUNT_OPEN)) {
             log_warn("event=account.look_failed user=%s why=\"%s\"", u->name, d->why);
@@ -175,10 +240,13 @@ static void on_looked(struct dsync *d)
     u->account.was_replaced = a->question.replaced;
     u->account.was_renamed = a->question.renamed == RENAMED_WAITS;
     u->account.looked_ms = uv_now(d->loop);
+    u->account.asked &= answer.unasked != 0;
     struct accounts_facts f = facts_of(a, u);
-    if (a->is_on && accounts_must_tell(&f) &&
-        (f.found == ACCOUNT_OPEN || !a->world->nobody_listed)) {
-        tell(a, u, f.forgotten);
+    if (a->is_on && accounts_must_ask(&f)) {
+        tell(a, u, HOME_FINDS);
+    } else if (a->is_on && accounts_must_tell(&f) &&
+               (f.found == ACCOUNT_OPEN || !a->world->nobody_listed)) {
+        tell(a, u, f.forgotten ? HOME_BEGINS : HOME_TELLS);
     }
     accounts_tick(a);
 }
@@ -204,8 +272,20 @@ static uint64_t reported_ms(const struct accounts *a, const struct feed_user *li
     return ms != 0 ? clock_wall_ms(&clock_system) - (uv_now(a->homes->loop) - ms) : 0;
 }
 
+struct renaming {
+    uint64_t heir;
+    const struct home_user *former;
+};
+
+static void find_former(void *arg, struct home_user *u)
+{
+    struct renaming *r = arg;
+    r->former = u->account.renamed && u->account.heir == r->heir ? u : r->former;
+}
+
 static void look(struct accounts *a, struct home_user *u)
 {
+    struct renaming r = {hash_bytes(HASH_START, u->name, strlen(u->name)), NULL};
     const struct feed_user *listed = roster_find(a->roster, u->name);
     struct accounts_facts f = facts_of(a, u);
     enum accounts_work work = accounts_plan(&f);
@@ -219,18 +299,26 @@ static void look(struct accounts *a, struct home_user *u)
                                                         : RENAMED_OVER,
                                  .replaced = !f.missing && listed->inbox_replaced,
                                  .home_lives = !f.at_home && home_lives(a, u),
-                                 .only_files = work == ACCOUNTS_LOOK_AT_FILES};
-    bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes;
-    if (f.unsettled && !f.at_home && !a->is_clear(a, u->name)) {
+                                 .only_files = work == ACCOUNTS_LOOK_AT_FILES,
+                                 .asked = f.asked && !f.forgotten};
+    bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes || f.unasked;
+    if (f.at_home && u->home.unraised && !f.missing) {
+        homes_each(a->homes, find_former, &r);
+    }
+    if ((f.unsettled && !f.at_home && !a->is_clear(a, u->name)) ||
+        (r.former != NULL && !homes_settled(r.former, r.former->account.ended_ms))) {
         list_push_back(&a->later, &u->account.due);
         return;
     }
+    text_format(q.former, sizeof(q.former), "%s", r.former != NULL ? r.former->name : "");
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {
         a->user = u;
         a->question = q;
         a->inbox = f.missing ? (struct uuid){0} : feed_user_inbox(listed);
         u->account.is_doubted = false;
+    } else {
+        search(a, u);
     }
 }
 
@@ -240,6 +328,7 @@ enum gap {
     GAP_UNCOPIED, /* the account is absent, and some of its mail is at one site only */
     GAP_RETURNED, /* it is open again, and the home lacks the INBOX from before */
     GAP_UNKNOWN,  /* only the Dovecot of the copy lacks the name */
+    GAP_AWAITED,  /* a replay waits for the account */
     GAP_NONE
 };
 
@@ -247,6 +336,10 @@ static enum gap gap_of(const struct accounts *a, const struct home_user *u)
 {
     const struct feed_config *c = a->homes->config;
     bool at_home = is_at_home(a, u), is_known = u->account.found.state == ACCOUNT_OPEN;
+    if (u->account.awaited_ms != 0 &&
+        uv_now(a->homes->loop) < u->account.awaited_ms + ACCOUNTS_AWAITED_MS) {
+        return GAP_AWAITED;
+    }
     if (!a->copies || u->homeless || u->account.looked_ms == 0 ||
         !(at_home || strcmp(u->home.store, c->copies[COPY_PARTNER].store) == 0 ||
           strcmp(u->home.store, c->copies[COPY_THIRD].store) == 0)) {
@@ -285,8 +378,9 @@ static void count_user(void *arg, struct home_user *u)
 /* The watch has no row of a removed user, so the record is asked for the named ones. */
 static void say_problems(struct accounts *a)
 {
-    static const char *const objects[] = {"", "returned", "unknown"};
-    static const enum problem_cause causes[] = {CAUSE_NONE, CAUSE_FORMER, CAUSE_UNSET};
+    static const char *const objects[] = {"", "returned", "unknown", "awaited"};
+    static const enum problem_cause causes[] = {CAUSE_NONE, CAUSE_FORMER, CAUSE_UNSET,
+                                                CAUSE_DELIVERY};
     struct count n = {.accounts = a};
     a->recounts = false;
     a->named = NULL;
@@ -333,12 +427,18 @@ void accounts_touch(struct accounts *a, struct home_user *u)
     struct accounts_facts f = facts_of(a, u);
     a->recounts |= a->named == u || f.recorded != ACCOUNT_OPEN || u->account.doubted;
     if (f.unsettled || f.missing || (f.looked && f.outdated) || f.recorded != ACCOUNT_OPEN ||
-        f.wakes || u->account.is_doubted) {
+        f.wakes || f.unasked || u->account.is_doubted) {
         list_remove(&u->account.due);
         list_push_front(&a->due, &u->account.due);
     } else if (!list_linked(&u->account.due)) {
         list_push_back(&a->due, &u->account.due);
     }
+}
+
+void accounts_doubt(struct accounts *a, struct home_user *u)
+{
+    u->account.is_doubted = true;
+    accounts_touch(a, u);
 }
 
 static void add_user(void *arg, struct home_user *u)

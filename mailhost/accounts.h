@@ -4,7 +4,8 @@
  *   a sweep, a visit or the record -> accounts_plan() -> the helper looks at the account
  *   (mailhost/helper/account.h) -> the home tells the record what has changed
  *
- * Dovecot cannot copy an absent account, so a problem names those that lack a whole copy.
+ * Dovecot cannot copy an absent account, so a problem names those that lack a whole copy. Another
+ * one names those that were absent before the first look (mailhost/helper/orphans.h).
  *
  * One look runs at a time. After any failure the next sweep brings the user up again. */
 #ifndef MQ_MAILHOST_ACCOUNTS_H
@@ -14,14 +15,16 @@
 #include "mailhost/dovecot/dsync.h"
 #include "mailhost/mailbox/visit.h"
 
-#define ACCOUNTS_TELLS    16u    /* commands at the same time */
-#define ACCOUNTS_COUNT_MS 500u   /* between two counts, each of which reads all users */
-#define ACCOUNTS_COPY_MS  60000u /* a copy that has gone so long before a fire was only lost */
-#define ACCOUNTS_AGAIN_MS (24u * 3600 * 1000) /* the mail of a user may move to another directory */
+#define ACCOUNTS_TELLS      16u    /* commands at the same time */
+#define ACCOUNTS_COUNT_MS   500u   /* between two counts, each of which reads all users */
+#define ACCOUNTS_COPY_MS    60000u /* a copy that has gone so long before a fire was only lost */
+#define ACCOUNTS_AWAITED_MS 5000u  /* a replay that waits says so more often */
+#define ACCOUNTS_AGAIN_MS   (24u * 3600 * 1000) /* mail may move to another directory */
 
 struct accounts_tell {
     struct call call;
     struct home_user *user;
+    bool finds; /* it is HOME_FINDS */
 };
 
 struct accounts {
@@ -43,12 +46,16 @@ struct accounts {
     const struct home_user *named; /* in the problem; NULL: there is none */
     bool recounts;                 /* the problem may be out of date */
     uint64_t count_ms;             /* it is not renewed before then */
+    uint32_t searched;             /* the sweep of the last search for orphans */
+    uint64_t search_ms;            /* the next one is not before then */
     struct accounts_tell tells[ACCOUNTS_TELLS];
 };
 
 void accounts_start(struct accounts *a);
 /* Something may have changed for this user, who goes before the others. */
 void accounts_touch(struct accounts *a, struct home_user *u);
+/* As accounts_touch(), but the user gets a look in any case. */
+void accounts_doubt(struct accounts *a, struct home_user *u);
 void accounts_swept(struct accounts *a);
 /* To be called often. */
 void accounts_tick(struct accounts *a);
@@ -67,6 +74,9 @@ struct accounts_facts {
     bool renamed;   /* the record says that the directory of the ended account still exists */
     bool was_renamed; /* it said so at the last look */
     bool has_news;    /* the record lacks something else that the last look has found */
+    bool unasked;     /* this store has found old mail under the name (struct account_answer) */
+    bool asked;       /* the record has judged that mail */
+    bool takes_over;  /* a failover brings the user here */
     bool looked;
     enum account_state found, recorded;
 };
@@ -75,6 +85,7 @@ enum accounts_work { ACCOUNTS_NOTHING, ACCOUNTS_LOOK_AT_FILES, ACCOUNTS_LOOK };
 /* These are pure. */
 enum accounts_work accounts_plan(const struct accounts_facts *f);
 bool accounts_must_tell(const struct accounts_facts *f);
+bool accounts_must_ask(const struct accounts_facts *f);
 /* The next Home.inbox of an open account. recorded: the present one. */
 struct uuid accounts_former_inbox(const struct uuid *recorded, const struct account_answer *found);
 

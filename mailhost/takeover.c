@@ -103,12 +103,13 @@ static void on_listed(struct child *c)
     u->unknown = c->exit_status == EX_NOUSER;
     u->facts.absent = is_absent(u);
     u->facts.former_inbox = u->user->fails_over && u->user->account.doubted;
+    u->facts.unchecked = u->takeover->accounts->is_on && !homes_checked(u->user) &&
+                         (u->user->home.unraised || (u->user->fails_over && u->facts.listed > 0));
     if (u->facts.absent && was_copied_whole(u->user) && u->takeover->shadows != NULL) {
         shadows_raise(u->takeover->shadows, u->user->name, u->complete_ms);
     }
     if (u->unknown && !u->facts.absent) {
-        u->user->account.is_doubted = true;
-        accounts_touch(u->takeover->accounts, u->user);
+        accounts_doubt(u->takeover->accounts, u->user);
     }
     advance(u, u->status == OK && !whole && !u->facts.absent ? STATUS_IO : u->status);
 }
@@ -188,6 +189,8 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         note_uidvalidity(u, m->uidvalidity);
         u->facts.recorded++;
         u->facts.behind |= is_behind(u, m, here);
+        u->facts.unchecked &=
+            b == NULL || home == NULL || home == here || strcmp(m->name, "INBOX") != 0;
         u->facts.foreign_inbox |= b != NULL && is_of_former_owner(u, m);
         u->facts.foreign_mail |= b != NULL && home == NULL && here != NULL && here->messages > 0;
         u->facts.reported += here != NULL;
@@ -305,12 +308,16 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
                                                         : CAUSE_NONE;
     log_warn("event=home.not_taken user=%s status=%s why=\"%s\"", u->user->name,
              status_name(cause != CAUSE_NONE ? STATUS_NOT_FOUND : status),
-             cause == CAUSE_NO_COPY  ? "this store has none of the user's mailboxes"
-             : cause == CAUSE_BEHIND ? "the copy was further behind than failover.max_lag"
-             : cause == CAUSE_FORMER ? "the copy may be the mail of a former owner of the name"
-             : u->unknown            ? "Dovecot on this host does not know the user"
-                                     : why[u->facts.step]);
+             cause == CAUSE_NO_COPY      ? "this store has none of the user's mailboxes"
+             : cause == CAUSE_BEHIND     ? "the copy was further behind than failover.max_lag"
+             : cause == CAUSE_FORMER     ? "the copy may be the mail of a former owner of the name"
+             : end == TAKEOVER_UNCHECKED ? "the helper has not looked at the account yet"
+             : u->unknown                ? "Dovecot on this host does not know the user"
+                                         : why[u->facts.step]);
     homes_ask(t->homes, u->user->name); /* the user may have been removed */
+    if (end == TAKEOVER_UNCHECKED) {
+        accounts_doubt(t->accounts, u->user);
+    }
     u->user->not_before_ms =
         uv_now(t->loop) + backoff_ms(TAKEOVER_MS, u->user->failures++, TAKEOVER_MS_MAX);
     if ((cause != CAUSE_NONE || u->user->failures >= TAKEOVER_PROBLEM_FAILURES) &&
@@ -473,9 +480,11 @@ static void begin_users(struct takeover *t)
             u->generation = user->move_generation;
             bool looks = is_switchover(u) && user->account.recorded != ACCOUNT_OPEN;
             u->look_ms = looks ? uv_now(t->loop) : 0;
-            if (looks) {
-                user->account.is_doubted = true;
-                accounts_touch(t->accounts, user);
+            bool checks = user->home.unraised && user->account.recorded == ACCOUNT_OPEN &&
+                          !homes_checked(user);
+            u->check_ms = checks ? uv_now(t->loop) + TAKEOVER_MS : 0;
+            if (looks || checks) {
+                accounts_doubt(t->accounts, user);
             }
             advance(u, OK);
         }
@@ -531,6 +540,7 @@ void takeover_tick(struct takeover *t)
         } else if (gate_clear(t->gate, u->user->name) && has_noted_loss(u) && synced &&
                    homes_settled(u->user, u->user->account.ended_ms) &&
                    u->user->account.looked_ms >= u->look_ms &&
+                   (homes_checked(u->user) || uv_now(t->loop) >= u->check_ms) &&
                    routes_in_force(t->routes, u->user)) {
             advance(u, OK);
         }

@@ -51,6 +51,7 @@ struct takeover_user {
     enum status status;   /* of the step */
     uint64_t complete_ms; /* of the old home, before the record was read */
     uint64_t look_ms;     /* CLOSES waits for a look at the account from then on; or 0 */
+    uint64_t check_ms;    /* until then it also waits for homes_checked() */
     bool unknown;         /* Dovecot has no such user */
     bool lacks;           /* this store lacks some mail of the old home */
     uint32_t uidvalidity; /* new folders must get a higher one */

@@ -32,6 +32,7 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
         case TAKEOVER_RAISES:
             return lacks_copy(f)               ? TAKEOVER_NO_COPY
                    : may_be_of_former_owner(f) ? TAKEOVER_FORMER
+                   : f->unchecked              ? TAKEOVER_UNCHECKED
                    : f->behind                 ? TAKEOVER_BEHIND
                    : f->raised < f->listed     ? TAKEOVER_RAISES
                    : f->listed > 0             ? TAKEOVER_SETTLES

@@ -42,6 +42,7 @@ enum takeover_step {
     TAKEOVER_NO_COPY,
     TAKEOVER_BEHIND,
     TAKEOVER_FORMER,
+    TAKEOVER_UNCHECKED,
     TAKEOVER_WITHDRAWN
 };
 
@@ -52,8 +53,9 @@ struct takeover_facts {
     bool behind;       /* the copy was further behind than failover.max_lag */
     bool former_inbox; /* the record says that the home has lost the INBOX of this user alone */
     bool foreign_inbox,
-        foreign_mail;        /* this store has an old INBOX, and mail, that the home lacks */
-    bool withdrawn;          /* the record has another order by now, or the feed stops */
+        foreign_mail; /* this store has an old INBOX, and mail, that the home lacks */
+    bool unchecked;   /* neither the home nor a look has shown that the mail here is the user's */
+    bool withdrawn;   /* the record has another order by now, or the feed stops */
     uint32_t listed, raised; /* mailboxes of this store */
     /* Mailboxes of the record: all, those that this store has reported, and those of them that it
      * still has. */

@@ -95,7 +95,8 @@ enum home_word {
     HOME_RELEASES,
     HOME_RECLAIMS, /* it takes a release back; the user waits for another try */
     HOME_REPAIRS,  /* a copy has stranded mail */
-    HOME_TELLS     /* what has become of the account */
+    HOME_TELLS,    /* what has become of the account */
+    HOME_FINDS     /* from any store: an INBOX lay under this name before the feed knew it */
 };
 
 /* The account behind a name, as its home sees it. */

@@ -163,7 +163,8 @@ static const struct problem_row {
     {PROBLEM_INBOX_REPLACED, CAUSE_NONE,
      "the INBOX is gone or was replaced. Perhaps the mail store is not mounted. Nothing of this "
      "user is reported as deleted",
-     "mount the mail store. If its disk is lost: clusterctl repair STORE --plan. If only this "
+     "if the mail store is not mounted, mount it. If its disk is lost: clusterctl repair STORE "
+     "--plan. If only this "
      "user's mail is lost: clusterctl repair USER --plan. " FOR_A_NEW_PERSON("USER")},
     {PROBLEM_UNASSIGNED, CAUSE_NONE,
      "%u {user has|users have} no shard, so {its|their} mail is not recorded{:|; one is} %n",
@@ -449,13 +450,23 @@ static const struct problem_row {
      "enable %n at both sites until clusterctl status is OK. If nobody needs that mail, remove its "
      "directory at the home"},
     {PROBLEM_ABSENT, CAUSE_FORMER,
-     "%u {account is|accounts are} enabled again, but this store lacks the mail from before{:|; "
-     "one is} %n",
+     "%u {account lacks|accounts lack} the mail that another store has from an earlier use of the "
+     "name{:|; one is} %n",
      "if it is the same person: clusterctl repair %n --plan. " FOR_A_NEW_PERSON("%n")},
     {PROBLEM_ABSENT, CAUSE_UNSET,
      "%u {user has|users have} no copy here, because only the Dovecot of the home knows {the "
      "name:|the names; one is} %n",
      "give both sites the same user database, or add %n to that of this host"},
+    {PROBLEM_ABSENT, CAUSE_UNLISTED,
+     "%u mail {directory belongs|directories belong} to no account that Dovecot knows, and may "
+     "have no copy{:|; one is} %n",
+     "enable %n at both sites until clusterctl status is OK. If that mail needs no copy, move its "
+     "directory away, or add the name to [dovecot] exclude_users"},
+    {PROBLEM_ABSENT, CAUSE_DELIVERY,
+     "the last mail of %u disabled {account|accounts} waits on this host for a replay{:|; one is} "
+     "%n",
+     "enable %n, or its new name after a rename. If nobody needs that mail, remove its directory "
+     "at the home"},
     {PROBLEM_CLOSED, CAUSE_NONE,
      "%u {user has|users have} no mail. A failover has closed this store for them, and the next "
      "home "
@@ -556,8 +567,7 @@ static const struct problem_row {
      "the partner has lost its disk. Replay this mail, and name the partner's host: clusterctl "
      "queue takeover HOST --plan"},
     {PROBLEM_REPLAY, CAUSE_NONE, "%u {message waits|messages wait} for the replay",
-     "wait. Mail of a user who has no home yet follows when the user has one. That of a disabled "
-     "account waits for it for two days"},
+     "wait. Mail of a user who has no home yet follows when the user has one"},
     {PROBLEM_REPLAY, CAUSE_REFUSED,
      "%u {message waits|messages wait} for the replay. That of %n has failed: %n",
      "check that Postfix runs on that host, and " CONFIGURE ". The feed tries again"},

@@ -25,6 +25,8 @@
  *            The row keeps the INBOX of an absent user, and whether some mail has no copy. Of an
  *            open user it keeps an INBOX that the home has lost. A new person may have the name
  *            then, so only a repair or a failover that names this user opens that mail
+ *   find     a store has an INBOX that lay under the name before its feed knew the name. If the
+ *            home lacks it, it may be a former owner's, and the row keeps it in the same way
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
@@ -115,6 +117,7 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64
                          .inbox = owner.home.inbox,
                          .doubted = owner.home.doubted,
                          .renamed = owner.home.renamed,
+                         .heir = owner.home.heir,
                          .uncopied = owner.home.uncopied != 0 ? UNCOPIED_ELSEWHERE : UNCOPIED_NONE,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
@@ -421,6 +424,9 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
     }
     struct home h = owner.home;
     uint64_t ended_ms = c->ended_ms < now_ms ? c->ended_ms : now_ms;
+    if (c->renamed != RENAMED_UNKNOWN || (c->state == ACCOUNT_ENDED && h.account != c->state)) {
+        h.heir = c->heir;
+    }
     h.account = (uint8_t)c->state;
     h.renamed = c->renamed == RENAMED_WAITS || (h.renamed && c->renamed != RENAMED_OVER);
     h.absences += leaves && h.absences < UINT32_MAX;
@@ -447,18 +453,23 @@ static void begin_elsewhere(struct apply *a, struct bytes user, struct owner_row
     change_home(a, user, owner, &h);
 }
 
+/* 0: the user's site has no store. */
+static uint32_t store_at_site(struct apply *a, const struct owner_row *owner)
+{
+    struct key k = key_text('s', owner->site);
+    struct bytes value;
+    return rows_get(a->rows, TABLE_STORE, &k, &value) && value.size == 4 ? get_le32(value.data) : 0;
+}
+
 /* Has this store taken, or is it taking, all users from the store at the user's site? */
 static bool stands_in(struct apply *a, const struct owner_row *owner, uint32_t store,
                       const char *name)
 {
-    struct key k = key_text('s', owner->site);
+    uint32_t number = store_at_site(a, owner);
+    struct key k = key_store_copy(number);
     struct bytes value;
-    if (!rows_get(a->rows, TABLE_STORE, &k, &value) || value.size != 4) {
-        return false;
-    }
-    const struct store_row *lost = rows_store_state(a->rows, get_le32(value.data), false);
+    const struct store_row *lost = number == 0 ? NULL : rows_store_state(a->rows, number, false);
     const struct store_row *here = rows_store_state(a->rows, store, false);
-    k = key_store_copy(get_le32(value.data));
     return lost != NULL && here != NULL && lost->homes <= here->moves &&
            rows_get(a->rows, TABLE_STORE, &k, &value) && store_copies_have(value, apply_text(name));
 }
@@ -510,6 +521,26 @@ static void claim(struct apply *a, struct bytes user, struct owner_row *owner, u
     }
 }
 
+/* A store that has not served the user yet may have become the home only because of this mail. It
+ * gives the user to the store at the user's site. A held INBOX is one that the home has lost. */
+static void doubt(struct apply *a, struct bytes user, struct owner_row *owner, uint32_t store,
+                  struct uuid inbox)
+{
+    struct home h = owner->home;
+    uint32_t home = h.store == store && h.unraised ? store_at_site(a, owner) : h.store;
+    struct mailbox_row *m = rows_mailbox_find(a->rows, owner->number, inbox.bytes);
+    if (home == 0 || home == store || uuid_zero(&inbox) || !uuid_zero(&h.inbox) ||
+        (m != NULL && (m->held_ms != 0 || mailbox_cursor_find(m, home) != NULL))) {
+        return;
+    }
+    h.inbox = inbox;
+    h.doubted = true;
+    change_home(a, user, owner, &h);
+    if (home != h.store) {
+        apply_home_begin(a, user, home, 0);
+    }
+}
+
 /* Applies a HomeConfirm of the present home. Each one may arrive twice. */
 static enum status follow_home(struct apply *a, struct bytes user, struct owner_row *owner,
                                const Mq__HomeConfirm *c)
@@ -555,6 +586,12 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
     if (c->word == HOME_BEGINS) {
         if (store != 0) {
             claim(a, user, &owner, store, c);
+        }
+        return OK;
+    }
+    if (c->word == HOME_FINDS && c->account != NULL) {
+        if (store != 0 && !apply_store_is_stranger(a, store, apply_text(c->store), &owner.home)) {
+            doubt(a, user, &owner, store, uuid_of(c->account->inbox.data, c->account->inbox.len));
         }
         return OK;
     }

@@ -37,6 +37,7 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->uncopied = row->uncopied;
         h->doubted = row->doubted;
         h->renamed = row->renamed;
+        h->heir = row->heir;
         if (!uuid_zero(&row->inbox)) {
             h->inbox = query_data(q, (struct bytes){row->inbox.bytes, sizeof(row->inbox)});
         }

@@ -297,7 +297,7 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     /* Each optional part needs all those before it. */
     bool repairs = r->home.repair != 0;
     uint8_t marks = (uint8_t)(r->home.uncopied | r->home.doubted << 2 | r->home.renamed << 3);
-    bool has_mail = !uuid_zero(&r->home.inbox) || marks != 0;
+    bool has_mail = !uuid_zero(&r->home.inbox) || marks != 0 || r->home.heir != 0;
     bool tells = has_mail || r->home.absences != 0 || r->home.unraised || r->home.ended_ms != 0;
     bool names_copy = tells || (repairs && r->home.repair_store != 0);
     if (tells || repairs || r->moves_to != 0 || r->home.arrived || r->home.stage != 0 ||
@@ -326,6 +326,9 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     if (has_mail) {
         w8(&p, marks);
         wbytes(&p, r->home.inbox.bytes, sizeof(r->home.inbox));
+    }
+    if (r->home.heir != 0) {
+        w64(&p, r->home.heir);
     }
     return (size_t)(p.at - out);
 }
@@ -377,6 +380,7 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     out_r->home.renamed = (bits & 8) != 0;
     struct bytes inbox = rbytes(&e, more ? sizeof(struct uuid) : 0);
     out_r->home.inbox = uuid_of(inbox.data, inbox.size);
+    out_r->home.heir = e.left > 0 ? r64(&e) : 0;
     return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
 }
 

@@ -192,7 +192,8 @@ struct home {
     bool unraised;            /* the user was absent when the store became the home */
     struct uuid inbox;        /* see Home.inbox in proto/api.proto; zero: none */
     uint8_t uncopied;         /* enum uncopied of proto/states.h */
-    bool doubted, renamed;    /* as in that message */
+    bool doubted, renamed;    /* these three are as in that message */
+    uint64_t heir;
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -228,7 +229,7 @@ struct owner_row {
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (190u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (198u + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */

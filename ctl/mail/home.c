@@ -209,8 +209,13 @@ enum status run_home_show(struct ctl *c)
     if (u.uncopied) {
         screen_line(s, "some of its mail is at one site only, until Dovecot knows the name again");
     }
+    bool is_forced = u.next[0] != '\0' && u.stage != MOVE_WAITS;
     if (u.has_former_inbox) {
         screen_line(s, "the home lacks the INBOX that this name had. It may be another person's");
+        screen_note(s, "if it is the same person: clusterctl %s %s --plan",
+                    is_forced ? "failover --user" : "repair", text_word(u.user, "USER"));
+        screen_note(s, "for a new person: clusterctl held release %s --plan",
+                    text_word(u.user, "USER"));
     }
     if (u.repair != 0) {
         screen_line(s, "%s %s is under way for this user%s%s", u.undeletes ? "an" : "a",

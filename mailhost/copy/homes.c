@@ -55,7 +55,7 @@ static struct home_user *find(const struct homes *h, const char *user);
 enum mail_end homes_admit(struct homes *h, const char *user, const char *from, uint64_t since_ms)
 {
     struct home_user *u = find(h, user);
-    if (u != NULL && !u->home.closed && strcmp(u->home.store, from) == 0 &&
+    if (u != NULL && !u->home.closed && !u->unraised && strcmp(u->home.store, from) == 0 &&
         strcmp(from, h->config->store) != 0) {
         u->run_ms = since_ms;
         return homes_synced(h, u)     ? MAIL_END_DONE
@@ -79,9 +79,14 @@ bool homes_alone(const struct homes *h)
 
 /* ---- the table ---- */
 
+static uint64_t hash_of(const char *user)
+{
+    return hash_bytes(HASH_START, user, strlen(user));
+}
+
 static size_t bucket_of(const char *user)
 {
-    return hash_bytes(HASH_START, user, strlen(user)) % HOMES_BUCKETS;
+    return hash_of(user) % HOMES_BUCKETS;
 }
 
 static struct home_user *find(const struct homes *h, const char *user)
@@ -96,6 +101,15 @@ static struct home_user *find(const struct homes *h, const char *user)
 struct home_user *homes_find(const struct homes *h, const char *user)
 {
     struct home_user *u = find(h, user);
+    return u != NULL && u->home.generation != 0 ? u : NULL;
+}
+
+struct home_user *homes_find_heir(const struct homes *h, uint64_t heir)
+{
+    struct home_user *u = h->buckets[heir % HOMES_BUCKETS];
+    while (u != NULL && hash_of(u->name) != heir) {
+        u = u->next;
+    }
     return u != NULL && u->home.generation != 0 ? u : NULL;
 }
 
@@ -425,9 +439,11 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     u->account.inbox = uuid_of(row->inbox.data, row->inbox.len);
     u->account.doubted = row->doubted;
     u->account.renamed = row->renamed;
+    u->account.heir = row->heir;
     u->account.uncopied = (enum uncopied)row->uncopied;
     u->read_ms = read_ms;
     u->homeless = false;
+    u->unraised = row->unraised;
     u->home = p.home;
     if (changes || p.home.generation != before.generation ||
         p.home.changed_ms != before.changed_ms) {

@@ -50,7 +50,8 @@ struct home_user {
     uint64_t run_ms;     /* when the last run of its home was admitted here */
     struct list dispute; /* homes->disputed */
     bool homeless;       /* the last answer of the record named no home */
-    bool gave_up; /* it is closed for a move away from here, which the record has forgotten */
+    bool unraised; /* Home.unraised. Such a home sends no mail, which may be another person's */
+    bool gave_up;  /* it is closed for a move away from here, which the record has forgotten */
     /* While this store shall become the home (takeover.h), or give the user up (handover.h). */
     struct list move;  /* homes->moving */
     struct list leave; /* homes->leaving */
@@ -65,12 +66,13 @@ struct home_user {
     uint64_t reclaim_ms; /* for mailhost/reclaim.h: the next try */
     unsigned failures;
     struct {                         /* for mailhost/accounts.h */
-        enum account_state recorded; /* these seven are as in the record */
+        enum account_state recorded; /* these eight are as in the record */
         uint64_t ended_ms;
         uint32_t absences;
         struct uuid inbox;
         enum uncopied uncopied;
         bool doubted, renamed;
+        uint64_t heir;
         struct account_answer found; /* by the last look of the helper */
         uint64_t found_ms;           /* since when the looks find that state */
         uint64_t looked_ms;          /* 0: there was no look */
@@ -78,7 +80,9 @@ struct home_user {
         struct uuid visited;         /* the INBOX, as the roster had it then */
         bool was_renamed;            /* `renamed` at that look */
         bool was_replaced;           /* the same */
-        bool is_doubted;             /* a takeover has not found the user */
+        bool asked;                  /* the record has judged the INBOX that this store has found */
+        uint64_t awaited_ms;         /* a replay last waited for the account then; or 0 */
+        bool is_doubted;             /* accounts_doubt() */
         struct list due;
     } account;
     struct { /* for mailhost/routes.h */
@@ -167,6 +171,8 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 
 /* NULL: the home is not known. */
 struct home_user *homes_find(const struct homes *h, const char *user);
+/* The user whose name has this hash, as in Home.heir; or NULL. */
+struct home_user *homes_find_heir(const struct homes *h, uint64_t heir);
 /* May the store `from` write the user's mail to this one? The run waits since since_ms, by the
  * loop's clock. DONE: yes. AGAIN: a question or a sync is under way, so ask again soon. Else
  * NOT_HOME, NO_HOME or UNSURE. */
@@ -193,6 +199,12 @@ static inline bool homes_synced(const struct homes *h, const struct home_user *u
 static inline bool homes_settled(const struct home_user *u, uint64_t ended_ms)
 {
     return ended_ms <= u->account.settled_ms;
+}
+/* Has a look found the account, and has the record judged all mail that lay here before? */
+static inline bool homes_checked(const struct home_user *u)
+{
+    return u->account.looked_ms != 0 && u->account.found.state == ACCOUNT_OPEN &&
+           !u->account.found.unasked;
 }
 /* Does this store lack the mail of an absent account, as far as the last look knows? */
 static inline bool homes_lacks_inbox(const struct home_user *u)

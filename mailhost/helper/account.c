@@ -11,13 +11,13 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "mailhost/helper/account_files.h"
 #include "mailhost/helper/kept.h"
 
 #define DIRECTORY (O_RDONLY | O_DIRECTORY | O_CLOEXEC)
 /* In the directory of an ended account. Its places have the names 0, 1 and 2. */
-#define ENDED_NOTE "note"
 #define ENDED_KEPT "kept"
 
 struct look {
@@ -124,7 +124,7 @@ static int open_ended(const struct look *l, const char *user, const struct uuid 
     char guid[UUID_TEXT_SIZE], other[UUID_TEXT_SIZE + 24];
     int all = make_directory(l->top, KEPT_ENDED), of_name = make_directory(all, user);
     uuid_format(inbox, guid);
-    text_format(other, sizeof(other), "%s/" ENDED_NOTE, guid);
+    text_format(other, sizeof(other), "%s/" KEPT_ENDED_NOTE, guid);
     if (anew && faccessat(of_name, other, F_OK, 0) == 0) {
         text_format(other, sizeof(other), "%s-%" PRIu64, guid, clock_wall_ms(&clock_system));
         (void)renameat(of_name, guid, of_name, other);
@@ -146,7 +146,7 @@ static bool retire(struct look *l, bool places)
         done = put_away(n->places[i], n->owner, ended, (char[]){(char)('0' + i), '\0'});
     }
     done = (done && (renameat(l->top, user, ended, ENDED_KEPT) == 0 || errno == ENOENT) &&
-            fsync(l->top) == 0 && account_note_write(ended, ENDED_NOTE, n)) ||
+            fsync(l->top) == 0 && account_note_write(ended, KEPT_ENDED_NOTE, n)) ||
            doveadm_server_fail(l->dovecot, DSYNC_FAILED,
                                "cannot move the mail of the ended account to %s: %s",
                                l->dovecot->config->kept_directory, strerror(errno));
@@ -278,18 +278,14 @@ static bool has_no_message(const struct look *l)
 
 /* Takes what this account has left under its former name. It takes the copy only if the new name
  * has no message, and the mail last, so that no client finds it without its indexes. */
-static void follow_rename(struct look *l, const struct uuid *inbox)
+static void take_from(struct look *l, const char *name, const struct uuid *inbox)
 {
-    char name[USER_NAME_MAX + 1];
     struct account_note former;
-    if (!find_other_name(l, inbox, name) || dovecot_may_know(l->dovecot, name)) {
-        return;
-    }
     int ended = open_ended(l, name, inbox, false);
     account_note_read(l->notes, name, &former);
     bool lives = former.state == NOTE_LIVES && uuid_equal(&former.inbox, inbox);
     if (!lives) {
-        account_note_read(ended, ENDED_NOTE, &former);
+        account_note_read(ended, KEPT_ENDED_NOTE, &former);
     }
     (void)renameat2(lives ? l->top : ended, lives ? name : ENDED_KEPT, l->top, l->dovecot->user,
                     RENAME_NOREPLACE);
@@ -305,6 +301,14 @@ static void follow_rename(struct look *l, const struct uuid *inbox)
     }
     close(ended);
     note_name(l, inbox);
+}
+
+static void follow_rename(struct look *l, const struct uuid *inbox)
+{
+    char name[USER_NAME_MAX + 1];
+    if (find_other_name(l, inbox, name) && !dovecot_may_know(l->dovecot, name)) {
+        take_from(l, name, inbox);
+    }
 }
 
 /* The Sieve script of the ended account may lie outside its places, and may redirect. */
@@ -324,10 +328,22 @@ static void welcome(struct look *l)
     }
 }
 
+/* Release 1.0.0 left the copy of a removed account in its place. Only the record can tell such mail
+ * from that of an account which is enabled again. */
+static bool is_found_mail(const struct look *l)
+{
+    char link[1 + UUID_TEXT_SIZE], notes[PATH_MAX];
+    text_format(notes, sizeof(notes), "%s/" KEPT_ACCOUNTS, l->dovecot->config->kept_directory);
+    return l->noted.state == NOTE_NONE && !uuid_zero(&l->now.inbox) &&
+           faccessat(l->notes, link_of(&l->now.inbox, link), F_OK, AT_SYMLINK_NOFOLLOW) != 0 &&
+           account_birth_ms(l->now.sign) <= account_birth_ms(notes) && !has_no_message(l);
+}
+
 /* The note keeps an INBOX that has gone, because the name may vanish only after its mail. */
-static bool note_user(struct look *l)
+static bool note_user(struct look *l, bool asked)
 {
     struct account_note *n = &l->noted, *now = &l->now;
+    bool unasked = !asked && (n->unasked || is_found_mail(l));
     if (!uuid_zero(&now->inbox)) {
         follow_rename(l, &now->inbox);
         note_name(l, &now->inbox);
@@ -336,7 +352,7 @@ static bool note_user(struct look *l)
     bool moved =
         !uuid_zero(&now->inbox) &&
         (strcmp(now->sign, n->sign) != 0 || now->mount != n->mount || now->identity != n->identity);
-    if (same && !moved && n->absent_ms == 0) {
+    if (same && !moved && n->absent_ms == 0 && n->unasked == unasked) {
         return true;
     }
     if (same && !moved) {
@@ -347,6 +363,7 @@ static bool note_user(struct look *l)
     uint64_t now_ms = clock_wall_ms(&clock_system);
     now->state = NOTE_LIVES;
     now->absent_ms = 0;
+    now->unasked = unasked;
     now->moved[0] = '\0';
     now->ended_ms = n->ended_ms;
     if (n->state == NOTE_NONE && account_birth_ms(now->sign) < now_ms) {
@@ -386,23 +403,72 @@ static bool waits_for_name(const struct look *l, int ended, struct account_note 
         if (!account_files_find(n, l->dovecot->user)) {
             memcpy(n->moved, n->sign, sizeof(n->moved));
         }
-        (void)account_note_write(ended, ENDED_NOTE, n);
+        (void)account_note_write(ended, KEPT_ENDED_NOTE, n);
     }
     return strcmp(n->moved, n->sign) != 0 && !find_other_name(l, &n->inbox, name);
+}
+
+static DIR *list_ended(const struct look *l, const char *user)
+{
+    char path[PATH_MAX];
+    text_format(path, sizeof(path), KEPT_ENDED "/%s", user);
+    return l->notes >= 0 ? fdopendir(openat(l->top, path, DIRECTORY | O_NOFOLLOW)) : NULL;
+}
+
+/* Reads the note of the last account of this name that has ended. */
+static void read_last_ended(const struct look *l, const char *user, struct account_note *out)
+{
+    char path[PATH_MAX];
+    struct account_note n;
+    DIR *d = list_ended(l, user);
+    *out = (struct account_note){0};
+    for (const struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
+        text_format(path, sizeof(path), "%s/" KEPT_ENDED_NOTE, e->d_name);
+        account_note_read(dirfd(d), path, &n);
+        if (n.state != NOTE_NONE && n.since_ms >= out->since_ms) {
+            *out = n;
+        }
+    }
+    if (d != NULL) {
+        closedir(d);
+    }
+}
+
+/* Until the new name is enabled, only the renamed directory shows it. */
+static uint64_t find_heir(const struct look *l)
+{
+    char name[USER_NAME_MAX + 1];
+    struct account_note n;
+    read_last_ended(l, l->dovecot->user, &n);
+    bool found = (!uuid_zero(&n.inbox) && find_other_name(l, &n.inbox, name)) ||
+                 (n.moved[0] != '\0' && strcmp(n.moved, n.sign) != 0 &&
+                  account_files_name(&n, l->dovecot->user, n.moved, name));
+    return found ? hash_bytes(HASH_START, name, strlen(name)) : 0;
+}
+
+/* The home was lost after the rename of the directory, so no run names the INBOX. */
+static bool inherit(struct look *l, const char *former)
+{
+    char name[USER_NAME_MAX + 1];
+    struct account_note n;
+    read_last_ended(l, former, &n);
+    if (uuid_zero(&n.inbox) || !find_other_name(l, &n.inbox, name) || strcmp(name, former) != 0) {
+        return true;
+    }
+    take_from(l, name, &n.inbox);
+    return account_note_ask_inbox(l->dovecot, &l->now);
 }
 
 /* A disabled account may get its new name years later, so its copy must not expire meanwhile. The
  * retention begins anew when that ends. Returns what this store knows. */
 static enum renamed follow_renamed(const struct look *l, const struct account_question *q)
 {
-    char path[PATH_MAX];
     struct account_note n;
     enum renamed found = RENAMED_UNKNOWN;
-    text_format(path, sizeof(path), KEPT_ENDED "/%s", l->dovecot->user);
-    DIR *d = l->notes >= 0 ? fdopendir(openat(l->top, path, DIRECTORY | O_NOFOLLOW)) : NULL;
+    DIR *d = list_ended(l, l->dovecot->user);
     for (const struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
         int ended = e->d_name[0] != '.' ? openat(dirfd(d), e->d_name, DIRECTORY | O_NOFOLLOW) : -1;
-        account_note_read(ended, ENDED_NOTE, &n);
+        account_note_read(ended, KEPT_ENDED_NOTE, &n);
         if (q->renamed == RENAMED_WAITS) {
             (void)mknodat(ended, KEPT_HELD, S_IFREG | 0600, 0);
         } else if (q->renamed == RENAMED_OVER) {
@@ -465,7 +531,7 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (n->state == NOTE_NONE) {
         n->since_ms = n->ended_ms = q->ended_ms;
     }
-    return note_user(l);
+    return (q->former[0] == '\0' || inherit(l, q->former)) && note_user(l, q->asked);
 }
 
 bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct account_answer *out)
@@ -490,6 +556,8 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     }
     out->lost = l.lost;
     out->renamed = follow_renamed(&l, q);
+    out->heir = find_heir(&l);
+    out->unasked = out->state == ACCOUNT_OPEN && n->unasked;
     if (done && q->at_home && out->state == ACCOUNT_ABSENT) {
         out->written_ms = account_files_written_ms(
             n, q->reported_ms < n->absent_ms ? q->reported_ms : n->absent_ms);

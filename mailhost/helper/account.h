@@ -7,6 +7,7 @@
  *   the record says that         each copy moves to the kept mail (kept.h), and expires there
  *   the mail has only moved      the same, but no copy expires before it has its new name
  *   its INBOX has another name   the account was renamed, and takes its copy and kept mail along
+ *   mail is older than all notes the feed asks the record whether it is the user's
  *
  * An absent account does not end while its disk is not mounted. It never ends if most other users
  * have lost their directories since, because its copy may then be all that is left. Each step can

@@ -64,29 +64,69 @@ uint64_t account_files_written_ms(const struct account_note *n, uint64_t after_m
 
 /* ---- another name ---- */
 
-static bool comes_from_name(const char *part, size_t n, const char *user)
+enum part { PART_FIXED, PART_HASH, PART_DOMAIN, PART_LOCAL, PART_NAME };
+
+static const char *domain_of(const char *user)
 {
-    size_t local = strcspn(user, "@");
-    const char *domain = user + local + (user[local] == '@');
-    return n <= HASH_NAME_MAX || (n == strlen(domain) && strncasecmp(part, domain, n) == 0) ||
-           ((n == local || n == strlen(user)) && strncasecmp(part, user, n) == 0);
+    const char *at = strchrnul(user, '@');
+    return at + (*at == '@');
 }
 
-bool account_files_find(struct account_note *n, const char *user)
+/* How the directory at this place of n->sign depends on the name of the user. */
+static enum part part_at(const struct account_note *n, const char *at, const char *user)
 {
-    char pattern[2 * PATH_MAX];
+    size_t size = strcspn(at, "/");
+    bool begins_name = strncasecmp(at, user, size) == 0;
+    if (at == n->sign + 1 || size == 0) {
+        return PART_FIXED;
+    }
+    if (begins_name && (user[size] == '\0' || user[size] == '@')) {
+        return user[size] == '\0' ? PART_NAME : PART_LOCAL;
+    }
+    if (size == strlen(domain_of(user)) && strncasecmp(at, domain_of(user), size) == 0) {
+        return PART_DOMAIN;
+    }
+    return size <= HASH_NAME_MAX ? PART_HASH : PART_FIXED;
+}
+
+void account_files_pattern(const struct account_note *n, const char *user,
+                           char out[ACCOUNT_PATTERN_SIZE])
+{
     struct sentence s;
-    glob_t found = {0};
-    sentence_init(&s, pattern, sizeof(pattern));
+    sentence_init(&s, out, ACCOUNT_PATTERN_SIZE);
     for (const char *at = n->sign; *at == '/';) {
         size_t size = strcspn(++at, "/");
-        bool changes = at > n->sign + 1 && size > 0 && comes_from_name(at, size, user);
+        bool changes = part_at(n, at, user) != PART_FIXED;
         sentence_add(&s, changes ? "/*" : "/");
         for (size_t i = 0; !changes && i < size; i++) {
             sentence_add(&s, strchr("*?[\\", at[i]) != NULL ? "\\%c" : "%c", at[i]);
         }
         at += size;
     }
+}
+
+bool account_files_name(const struct account_note *n, const char *user, const char *path,
+                        char out[USER_NAME_MAX + 1])
+{
+    const char *parts[PART_NAME + 1] = {[PART_DOMAIN] = domain_of(user)};
+    for (const char *at = n->sign; *at == '/' && *path == '/'; at = strchrnul(at, '/')) {
+        parts[part_at(n, ++at, user)] = ++path;
+        path = strchrnul(path, '/');
+    }
+    const char *first = parts[PART_NAME] != NULL ? parts[PART_NAME] : parts[PART_LOCAL];
+    const char *domain = parts[PART_NAME] != NULL ? "" : parts[PART_DOMAIN];
+    if (first != NULL) {
+        text_format(out, USER_NAME_MAX + 1, "%.*s%s%.*s", (int)strcspn(first, "/"), first,
+                    domain[0] != '\0' ? "@" : "", (int)strcspn(domain, "/"), domain);
+    }
+    return first != NULL;
+}
+
+bool account_files_find(struct account_note *n, const char *user)
+{
+    char pattern[ACCOUNT_PATTERN_SIZE];
+    glob_t found = {0};
+    account_files_pattern(n, user, pattern);
     n->moved[0] = '\0';
     (void)glob(pattern, GLOB_NOSORT, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc && n->moved[0] == '\0'; i++) {

@@ -5,11 +5,20 @@
 
 #include "mailhost/helper/account_note.h"
 
+#define ACCOUNT_PATTERN_SIZE (2u * PATH_MAX)
+
 /* Returns when the newest message after `after_ms` was written, by the wall clock. 0: there is no
  * such message. */
 uint64_t account_files_written_ms(const struct account_note *n, uint64_t after_ms);
 /* Searches n->sign under each other name that a rename of this user could give it, and sets
  * n->moved. Returns false if it is not there. */
 bool account_files_find(struct account_note *n, const char *user);
+/* Writes the pattern for glob(3) that finds n->sign of any user. */
+void account_files_pattern(const struct account_note *n, const char *user,
+                           char out[ACCOUNT_PATTERN_SIZE]);
+/* Finds the user who would have `path`, which that pattern matches. Returns false if the paths of
+ * this host have no names. */
+bool account_files_name(const struct account_note *n, const char *user, const char *path,
+                        char out[USER_NAME_MAX + 1]);
 
 #endif

@@ -43,6 +43,7 @@ void account_note_read(int directory, const char *name, struct account_note *out
     if (at != NULL) {
         out->ended_ms = strtoull(at, &at, 10);
         out->identity = strtoull(at, &at, 10);
+        out->unasked = (unsigned)strtoul(at, &at, 10);
     }
     while (is_whole && read_path(in, line)) {
         if (strncmp(line, MOVED, strlen(MOVED)) == 0) {
@@ -62,9 +63,10 @@ bool account_note_write(int directory, const char *name, const struct account_no
     char guid[UUID_TEXT_SIZE];
     int fd = openat(directory, NEW_NOTE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     uuid_format(&n->inbox, guid);
-    bool written = dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s %" PRIu64 " %" PRIu64 "\n%s\n",
-                           n->state, n->since_ms, n->absent_ms, n->owner, n->mount, guid,
-                           n->ended_ms, n->identity, n->sign) > 0;
+    bool written =
+        dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s %" PRIu64 " %" PRIu64 " %u\n%s\n",
+                n->state, n->since_ms, n->absent_ms, n->owner, n->mount, guid, n->ended_ms,
+                n->identity, n->unasked, n->sign) > 0;
     for (unsigned i = 0; written && i < n->places_n; i++) {
         written = dprintf(fd, "%s\n", n->places[i]) > 0;
     }

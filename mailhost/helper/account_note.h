@@ -30,6 +30,7 @@ struct account_note {
     uint64_t identity;   /* account_identity() of `sign` */
     unsigned owner;      /* the uid of the mail */
     unsigned mount;      /* account_mount() of `sign` */
+    unsigned unasked;    /* as in struct account_answer */
     struct uuid inbox;   /* zero: the user has no INBOX here */
     char sign[PATH_MAX]; /* a directory that exists as long as the INBOX does */
     unsigned places_n;

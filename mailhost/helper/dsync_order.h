@@ -40,6 +40,7 @@ enum dsync_task {
     DSYNC_UIDS,    /* no run. The text of DSYNC_OK has the UIDs in `guid`, as IMAP writes them */
     DSYNC_STAMPS,  /* no run; see stamp.h */
     DSYNC_ACCOUNT, /* no run (account.h). The text of DSYNC_OK is a struct account_answer */
+    DSYNC_ORPHANS, /* no run (orphans.h) */
     /* No runs (work_folder.h). The text has UIDs, as IMAP writes them: */
     DSYNC_LEND,
     DSYNC_KEEP,
@@ -86,6 +87,8 @@ struct account_question {
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */
     uint8_t home_lives; /* at another store, so mail that has gone here ends no account */
     uint8_t only_files; /* Dovecot is not asked while the mail of an absent user is still there */
+    uint8_t asked;      /* the record has judged the INBOX that was found here, or need not */
+    char former[USER_NAME_MAX + 1]; /* the record has renamed this account to the user; or empty */
 };
 
 struct account_answer {
@@ -94,6 +97,8 @@ struct account_answer {
     uint64_t written_ms; /* of an absent user at home: its newest message after reported_ms; or 0 */
     struct uuid inbox;   /* of this store, or for an absent user as noted; zero: it has none */
     struct uuid lost;    /* the noted INBOX, if this user alone has lost it at home */
+    uint64_t heir;       /* as Home.heir, for the last account of this name that has ended */
+    uint32_t unasked;    /* the INBOX is older than all notes, and may be a former owner's */
     uint32_t renamed;    /* enum renamed */
     uint32_t state;      /* enum account_state */
 };

@@ -18,6 +18,7 @@
 #include "mailhost/helper/account.h"
 #include "mailhost/helper/answer.h"
 #include "mailhost/helper/kept.h"
+#include "mailhost/helper/orphans.h"
 #include "mailhost/helper/reader.h"
 #include "mailhost/helper/received.h"
 #include "mailhost/helper/stamp.h"
@@ -313,13 +314,14 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
     bool uids = o->task >= DSYNC_LEND && o->task != DSYNC_RECEIVED;
     return o->task < DSYNC_TASKS && IS_STRING(o->user) && doveadm_user_valid(o->user) &&
            IS_STRING(o->mailbox.name) && IS_STRING(o->names.prefix) &&
-           text_n <= (uids ? UID_SET_BYTES_MAX : DSYNC_STATE_MAX) &&
+           IS_STRING(o->account.former) && text_n <= (uids ? UID_SET_BYTES_MAX : DSYNC_STATE_MAX) &&
            (o->task == DSYNC_STAMPS || o->task == DSYNC_RECEIVED ||
             strspn(text, uids ? "0123456789:," : base64) == text_n);
 }
 
 static void prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
+    s->user = o->user;
     if (o->tidy >= TIDY_REJOIN || o->task == DSYNC_PULL || o->task == DSYNC_RESTORE ||
         o->task == DSYNC_REFILL || (o->task >= DSYNC_LEND && o->task < DSYNC_FLAGS)) {
         (void)kept_prepare(s, NULL); /* Dovecot keeps the messages of a work folder that goes */
@@ -338,8 +340,6 @@ static void prepare(struct doveadm_server *s, const struct dsync_order *o)
 static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
 {
     struct doveadm_server *s = &w->dovecot;
-    s->user = o->user;
-    prepare(s, o);
     switch ((enum dsync_task)o->task) {
         case DSYNC_COPY:
         case DSYNC_REFILL:
@@ -368,6 +368,8 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
             return true;
         case DSYNC_ACCOUNT:
             return account_look(s, o, &w->account);
+        case DSYNC_ORPHANS:
+            return orphans_list(s, text);
         case DSYNC_WHY:
             return doveadm_server_log_is_clean(s);
         case DSYNC_RAISE:
@@ -427,10 +429,13 @@ static void work(struct worker *w)
     }
     size_t text_n = (size_t)n - sizeof(order.o);
     order.text[text_n] = '\0';
-    bool done =
-        order_valid(&order.o, order.text, text_n) && feed_config_follows(s->config, order.o.user)
-            ? carry_out(w, &order.o, order.text)
-            : doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
+    bool done = false;
+    if (order_valid(&order.o, order.text, text_n) && feed_config_follows(s->config, order.o.user)) {
+        prepare(s, &order.o);
+        done = carry_out(w, &order.o, order.text);
+    } else {
+        (void)doveadm_server_fail(s, DSYNC_FAILED, "the helper refuses this order");
+    }
     bool looks = order.o.task >= DSYNC_LIST && order.o.task <= DSYNC_UIDS;
     /* The feed repeats a failed look in the slow way. */
     if (!done && s->logged && !looks && order.o.task != DSYNC_ACCOUNT) {
@@ -449,7 +454,8 @@ static void work(struct worker *w)
         say(w, fits ? DSYNC_OK : DSYNC_FAILED, s->answer, fits ? s->answer_n : 0, -1);
     } else if (order.o.task == DSYNC_UNDELETE_LEND) {
         say(w, DSYNC_OK, (const char *)&order.o.mailbox, sizeof(order.o.mailbox), -1);
-    } else if (order.o.task == DSYNC_HOME || order.o.task == DSYNC_RECEIVED) {
+    } else if (order.o.task == DSYNC_HOME || order.o.task == DSYNC_RECEIVED ||
+               order.o.task == DSYNC_ORPHANS) {
         say(w, DSYNC_OK, order.text, strlen(order.text), -1);
     } else if (order.o.task == DSYNC_READ) {
         say(w, DSYNC_OK, (const char *)&w->reading, sizeof(w->reading), -1);

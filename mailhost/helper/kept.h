@@ -28,9 +28,10 @@
 /* An empty file. Without it nothing is kept in the directory, and nothing is removed from it. */
 #define KEPT_MARK ".mailquorum"
 
-#define KEPT_ACCOUNTS ".accounts"
-#define KEPT_ENDED    ".ended"
-#define KEPT_HELD     "held" /* an empty file; an account with it does not expire */
+#define KEPT_ACCOUNTS   ".accounts"
+#define KEPT_ENDED      ".ended"
+#define KEPT_ENDED_NOTE "note" /* in the directory of an ended account */
+#define KEPT_HELD       "held" /* an empty file; an account with it does not expire */
 /* A copy on another disk stays there under a name that begins so. KEPT_ENDED has a link to it. */
 #define KEPT_BESIDE ".mailquorum-ended-"
 

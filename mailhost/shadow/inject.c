@@ -124,7 +124,9 @@ static bool name_recipient(struct session *s, const struct queue_recipient *r)
         return false;
     }
     put(s, "RCPT TO:");
-    put_address(s, r->address);
+    put_address(s, wanted->heir != NULL
+                       ? (struct bytes){(const uint8_t *)wanted->heir, strlen(wanted->heir)}
+                       : r->address);
     for (unsigned i = 0; i < sizeof(events) / sizeof(*events); i++) {
         if ((r->notify & 1u << i) != 0) {
             put(s, before);

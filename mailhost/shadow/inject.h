@@ -14,6 +14,7 @@
 
 struct inject_recipient {
     char address[SHADOW_ADDRESS_SIZE];
+    const char *heir; /* borrowed. The user who gets the message instead; NULL: none does */
     bool accepted;
 };
 

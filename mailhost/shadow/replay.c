@@ -52,6 +52,34 @@ static struct home_user *find_user(struct replay *r, const char *address)
                : u;
 }
 
+/* A stored message follows each rename of its account, as far as the new names are enabled.
+ * A replay keeps its user for the checks. */
+static void find_owner(struct replay *r, struct note *n)
+{
+    if (n->user != NULL && n->outcome == OUTCOME_REPLAYED) {
+        return;
+    }
+    struct home_user *u = n->named = n->named != NULL ? n->named : find_user(r, n->address);
+    n->renamed_ms = 0;
+    while (u != NULL && n->outcome == OUTCOME_STORED && u->account.heir != 0 &&
+           u->account.ended_ms > n->at_ms && u->account.ended_ms > n->renamed_ms) {
+        struct home_user *heir = homes_find_heir(r->homes, u->account.heir);
+        n->renamed_ms = u->account.ended_ms;
+        if (heir != NULL &&
+            (heir->account.recorded != ACCOUNT_ENDED || heir->account.ended_ms > n->renamed_ms)) {
+            u = heir;
+        }
+    }
+    n->user = u;
+}
+
+static bool is_absent(const struct note *n, const struct home_user *u)
+{
+    return u != NULL && !u->homeless &&
+           (u->account.recorded == ACCOUNT_ABSENT ||
+            (n->renamed_ms != 0 && n->renamed_ms == u->account.ended_ms));
+}
+
 static void learn_domains(struct replay *r, const struct shadow *x)
 {
     for (uint32_t i = 0; i < x->notes_n; i++) {
@@ -83,10 +111,11 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
     /* The old home has taken the user back. A look here must wait until its mail is copied. */
     bool lags = left && u->home.generation == loss->generation && n->outcome >= OUTCOME_MARKED &&
                 r->homes->times[TIMES_PARTNER].safe_ms < u->home.changed_ms;
-    bool has_new_owner = u != NULL && u->account.recorded == ACCOUNT_OPEN;
+    bool has_new_owner =
+        u != NULL && u->account.recorded == ACCOUNT_OPEN && u->account.ended_ms > n->renamed_ms;
     struct replay_facts f = {.successor = next != NULL && next->size > 0,
                              .has_user = u != NULL,
-                             .absent = u != NULL && u->account.recorded == ACCOUNT_ABSENT,
+                             .absent = is_absent(n, u),
                              .expands = n->in_file && local_domains_have(&r->local, n->address),
                              .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags ||
                                           (u != NULL && !r->takes_mail(r, u, restored)),
@@ -106,12 +135,13 @@ static enum replay_step step_of(struct replay *r, const struct shadow *x, struct
     if (!n->in_file) {
         return REPLAY_SKIP;
     }
-    const struct home_user *u = n->user = n->user != NULL ? n->user : find_user(r, n->address);
+    find_owner(r, n);
+    const struct home_user *u = n->user;
     if (x->alias_lacks && n->outcome != OUTCOME_SENT && n->outcome <= OUTCOME_STORED &&
         (n->outcome > OUTCOME_DEFERRED || !shadow_waits(x) || (x->flags & SHADOW_TAKEN) != 0)) {
         return REPLAY_SEND;
     }
-    enum replay_step step = plan_for(r, x, n, u, u != NULL ? u->name : "");
+    enum replay_step step = plan_for(r, x, n, u, u != NULL ? n->named->name : "");
     return step == REPLAY_SKIP && n->outcome == OUTCOME_MARKED ? plan_for(r, x, n, u, "") : step;
 }
 
@@ -134,6 +164,9 @@ static struct verdict judge(struct replay *r, struct shadow *x)
         struct spool_user *u = step != REPLAY_SKIP && n->user != NULL
                                    ? spool_user(r->spool, n->user->name, true)
                                    : NULL;
+        if (step == REPLAY_PARK) {
+            n->user->account.awaited_ms = now_ms(r);
+        }
         if (u != NULL) {
             u->waits = r->passes;
             v.important |=
@@ -225,7 +258,7 @@ static void consider(struct replay *r, struct shadow *x)
 {
     struct verdict v = judge(r, x);
     x->replays = v.step != REPLAY_SKIP;
-    r->left += x->replays;
+    r->left += v.step > REPLAY_PARK;
     if (v.step == REPLAY_CHECK) {
         list_push_back(&r->checks, &x->due);
     } else if (v.step >= REPLAY_SEND && now_ms(r) >= x->again_ms) {
@@ -357,16 +390,16 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
 {
     struct replay *r = l->replay;
     struct shadow **all = (void *)l->shadows.data;
-    bool is_absent = /* the record learns that within a sweep */
-        !whole && l->dsync.end == DSYNC_NO_USER && l->user->account.recorded != ACCOUNT_ENDED;
+    bool has_gone = /* the record learns that within a sweep */
+        !whole && l->dsync.end == DSYNC_NO_USER && l->user->account.recorded != ACCOUNT_ENDED &&
+        !l->user->homeless;
     for (size_t i = 0; i < l->shadows.size / sizeof(struct shadow *); i++) {
         struct shadow *x = all[i];
         bool has = whole && has_id(found, x->id);
         x->users--;
         for (struct note *n = x->notes; n < x->notes + x->notes_n && !r->canceled; n++) {
             enum replay_step step = n->user == l->user ? step_of(r, x, n) : REPLAY_SKIP;
-            if (step == REPLAY_LOOK &&
-                !(is_absent && replay_awaits_account(n, clock_wall_ms(&clock_system)))) {
+            if (step == REPLAY_LOOK && !(has_gone && n->outcome == OUTCOME_STORED)) {
                 n->looks = (uint8_t)(whole ? REPLAY_LOOKS : n->looks + 1u);
             } else if (step == REPLAY_CHECK) {
                 n->checks_left = (uint8_t)(has ? 0 : n->checks_left - 1u);
@@ -501,8 +534,9 @@ static void begin_lane(struct replay *r, struct replay_lane *l, struct shadow *x
     }
     for (struct note *n = x->notes; n < x->notes + x->notes_n; n++) {
         if (step_of(r, x, n) == REPLAY_SEND) {
-            snprintf(j->recipients[j->recipients_n++].address, SHADOW_ADDRESS_SIZE, "%s",
-                     n->address);
+            struct inject_recipient *to = &j->recipients[j->recipients_n++];
+            snprintf(to->address, sizeof(to->address), "%s", n->address);
+            to->heir = n->user != n->named ? n->user->name : NULL;
         }
     }
     l->shadow = x;

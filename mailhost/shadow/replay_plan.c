@@ -55,11 +55,6 @@ static bool may_be_cut_off(const struct shadow *x, const struct note *n,
             (n->outcome == OUTCOME_STORED && n->at_ms + REPLAY_LATE_MS >= f->heard_ms));
 }
 
-bool replay_awaits_account(const struct note *n, uint64_t now_ms)
-{
-    return n->outcome == OUTCOME_STORED && now_ms < n->at_ms + SHADOW_KEPT_MS;
-}
-
 /* A replay that Postfix has queued may still bounce, or Sieve may discard it. The original at the
  * old home is given up only if a check has found the replay. */
 enum replay_step replay_plan(const struct shadow *x, const struct note *n,
@@ -69,12 +64,14 @@ enum replay_step replay_plan(const struct shadow *x, const struct note *n,
         uint64_t after_ms = (uint64_t)REPLAY_CHECK_MS << (REPLAY_CHECKS - n->checks_left);
         return f->now_ms - n->at_ms >= after_ms ? REPLAY_CHECK : REPLAY_WAIT;
     }
-    bool waits = f->unsettled || (f->absent && replay_awaits_account(n, f->now_ms));
-    if (may_be_cut_off(x, n, f)) {
-        return waits ? REPLAY_WAIT : REPLAY_SEND;
+    bool is_cut_off = may_be_cut_off(x, n, f);
+    if (!is_cut_off && !is_missing(x, n, f)) {
+        return REPLAY_SKIP;
     }
-    return !is_missing(x, n, f)                     ? REPLAY_SKIP
-           : waits                                  ? REPLAY_WAIT
-           : f->has_user && n->looks < REPLAY_LOOKS ? REPLAY_LOOK
-                                                    : REPLAY_SEND;
+    if (f->absent && n->outcome == OUTCOME_STORED) {
+        return REPLAY_PARK;
+    }
+    return f->unsettled                                            ? REPLAY_WAIT
+           : !is_cut_off && f->has_user && n->looks < REPLAY_LOOKS ? REPLAY_LOOK
+                                                                   : REPLAY_SEND;
 }

@@ -20,7 +20,7 @@ struct replay_facts {
     bool successor;   /* the message has gone on under an ID with a shadow */
     bool has_user;    /* the address is that of a known user */
     bool expands;     /* local(8) delivers to it, so an alias or a .forward may add addresses */
-    bool absent;      /* Dovecot does not know the user now, and the account has not ended */
+    bool absent;      /* the account is disabled, or its new name is not enabled yet */
     bool unsettled;   /* the mailboxes of this user may still gain old mail */
     uint64_t lost_ms; /* as in struct spool_user */
     uint64_t safe_ms;
@@ -30,12 +30,10 @@ struct replay_facts {
     uint64_t now_ms;
 };
 
-/* LOOK searches the mailbox before a replay, and CHECK after it. */
-enum replay_step { REPLAY_SKIP, REPLAY_WAIT, REPLAY_CHECK, REPLAY_SEND, REPLAY_LOOK };
+/* LOOK searches the mailbox before a replay, and CHECK after it. A replay to an absent account
+ * would bounce mail that was delivered long ago. So PARK keeps it, perhaps for years. */
+enum replay_step { REPLAY_SKIP, REPLAY_PARK, REPLAY_WAIT, REPLAY_CHECK, REPLAY_SEND, REPLAY_LOOK };
 
-/* A replay to a disabled account would bounce mail that was delivered long ago. So it waits for the
- * account, as long as a shadow is kept. */
-bool replay_awaits_account(const struct note *n, uint64_t now_ms);
 /* For one recipient of the file. */
 enum replay_step replay_plan(const struct shadow *x, const struct note *n,
                              const struct replay_facts *f);

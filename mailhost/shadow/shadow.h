@@ -45,9 +45,11 @@ struct note {
     uint64_t at_ms;
     uint8_t outcome;
     bool told;    /* to the partner */
-    bool in_file; /* this and the next three are for replay.h */
+    bool in_file; /* this and the rest are for replay.h */
     uint8_t looks, checks_left;
-    struct home_user *user;
+    struct home_user *named; /* by the address */
+    struct home_user *user;  /* who has that mailbox now, after a rename */
+    uint64_t renamed_ms;     /* when the last of its former names ended; or 0 */
 };
 
 /* The notes on the disk have these flags. */

@@ -160,7 +160,9 @@ def test_a_renamed_account_keeps_its_copy_although_its_name_comes_first(sites, b
     remove(sites, LEFT)
     add(sites, new)
     assert ledger.client(new).reads(at=shanghai) == []  # that makes an INBOX there
+    beijing.feed.stop()  # a run that is due at this moment would copy the mail anew
     beijing.dovecot.replace_home(new, beijing.dovecot.home(LEFT))
+    beijing.feed.start()
     sites.wait_until_equal(new)
     wait_until(sites, LEFT, "ended")
     eventually(cluster.says_all_mail_is_twice)
@@ -293,3 +295,48 @@ def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijin
     for site in sites:
         eventually(lambda: set(new.reads(at=site)), equals=new.accepted)
     eventually(cluster.says_all_mail_is_twice)
+
+
+@pytest.mark.seconds(70)
+def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, beijing, shanghai,
+                                                                         cluster, ledger):
+    """Release 1.0.0 left the copy of each removed account in its place."""
+    def put_file(user, site):
+        site.dovecot.write_file(user, "", ledger.compose(user, 100)[1].replace(b"\r", b""))
+
+    def orphans():
+        return sorted(int(n) for n in re.findall(r"(\d+) mail director", cluster.details()))
+
+    dormant, idle, busy, late = (f"{n}@beijing.test" for n in "dormant idle busy late".split())
+    for site, user in ((beijing, dormant), (shanghai, idle), (shanghai, busy), (shanghai, late)):
+        put_file(user, site)
+    sites.start(*USERS, format="maildir", mode="manual")
+    for user in USERS:
+        ledger.client(user).appends(at=beijing)
+    eventually(orphans, equals=[1, 3])
+    assert not re.search("two sites|: 0 messages", cluster.details())
+
+    print("An account that was disabled comes back. New people get two of the old names.")
+    add(sites, dormant, idle)
+    assert eventually(lambda: [ledger.client(idle).reads(at=shanghai)]) == [[]]
+    eventually(lambda: "another person's" in cluster.screen(f"home show {idle}"))
+    cluster.change(f"held release {idle}", confirm=idle)
+    eventually(lambda: ledger.client(idle).appends(at=shanghai))
+    sites.wait_until_equal(dormant, idle)
+    put_file(busy, beijing)
+    add(sites, busy)
+    eventually(lambda: "another person's" in cluster.screen(f"home show {busy}"))
+    assert "new person" in cluster.screen("repair beijing --plan")
+    eventually(orphans, equals=[1])
+
+    print("No failover of the store opens old mail, also for a name that comes after the fire.")
+    beijing.burn()
+    cluster.change("failover beijing --old-host-is-off burnt --no-wait", confirm="beijing")
+    eventually(lambda: len(ledger.client(dormant).reads(at=shanghai)), equals=1)
+    eventually(lambda: set(ledger.client(idle).reads(at=shanghai)), ledger.client(idle).accepted)
+    eventually(lambda: "former owner" in cluster.findings()["MQ-HOME-WAITS"]["text"])
+    shanghai.dovecot.add_user(late)
+    eventually(lambda: "another person's" in cluster.screen(f"home show {late}"))
+    assert not any(ledger.client(user).logs_in(shanghai) for user in (busy, late))
+    cluster.change(f"failover --user {late} --old-host-is-off burnt", confirm=late)
+    eventually(lambda: len(ledger.client(late).reads(at=shanghai)), equals=1)

@@ -321,3 +321,45 @@ def test_status_says_that_public_folders_need_their_user(ordinary, cluster):
     ordinary.accounts.disable(POSTMASTER)
     assert POSTMASTER in eventually(lambda: cluster.findings()["MQ-FEED-NAMESPACE"])["text"]
     assert not cluster.says_all_mail_is_twice()
+
+
+@pytest.mark.seconds(80)
+def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai, cluster, ledger,
+                                                        full):
+    """Anna's directory has its new name before the fire. Boris is renamed before his replay."""
+    stay = [f"stays{n}@beijing.test" for n in range(3)]
+    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, *stay])
+    for site in sites:  # the helpers have noted where the mail is
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=6)
+    anna = office.disables(ANNA)
+    eventually(lambda: beijing.dovecot.home(ANNA).rename(beijing.dovecot.home(f"new-{ANNA}")))
+    office.wait_until(ANNA, "ended")
+    copy_again = shadows.stop_copying(BORIS, to=shanghai)
+    [last] = ledger.client(BORIS).gets_mail(at=beijing)
+    eventually(lambda: last in ledger.client(BORIS).reads(at=beijing))
+    delivered = time.time()
+    eventually(lambda: f"to=<{BORIS}>" in beijing.postfix.log() and time.time() > delivered + 3)
+
+    beijing.burn()
+    copy_again()
+    boris = office.disables(BORIS)
+    shanghai.dovecot.home(BORIS).rename(shanghai.dovecot.home(f"new-{BORIS}"))
+    eventually(lambda: re.search(f"waits on this host for a replay: {BORIS}", cluster.details()),
+               seconds=120)
+    shadows.wait_until_replayed(shanghai)
+
+    print("New people get the old names, and then the new names are enabled.")
+    for user in (ANNA, BORIS):
+        office.wait_until(user, "ended")
+        office.database.change("UPDATE mailbox SET email = ? WHERE email = ?", f"new-{user}", user)
+        office.hires(user)
+    office.all_is_well(at=shanghai)
+    for client in (anna, boris):
+        client.user = f"new-{client.user}"
+        office.enables(client)
+    office.all_is_well(at=shanghai)
+    assert office.outside.arrivals == []  # no bounce
+
+    beijing.come_back()
+    office.all_is_copied()
+    assert ledger.doubled(shanghai) == []

@@ -51,6 +51,21 @@ static void the_home_watches_the_mail_of_a_removed_user_and_tells_only_its_end(v
         FACTS(.looked = true, .found = ACCOUNT_ENDED, .forgotten = true, .at_home = true)));
 }
 
+static void found_mail_is_judged_before_the_account_opens(void)
+{
+    struct accounts_facts f = {.looked = true, .unasked = true, .recorded = ACCOUNT_ABSENT};
+    CHECK(!accounts_must_ask(&f));
+    f.takes_over = true;
+    CHECK(accounts_must_ask(&f));
+    f.at_home = true;
+    CHECK(!accounts_must_tell(&f));
+    f.asked = true;
+    CHECK(!accounts_must_ask(&f));
+    CHECK_EQ(accounts_plan(&f), ACCOUNTS_LOOK);
+    f.unasked = false;
+    CHECK(accounts_must_tell(&f));
+}
+
 static void the_record_names_a_lost_inbox_until_the_home_has_it_again(void)
 {
     struct uuid none = {0}, old = {{1}}, young = {{2}};
@@ -70,5 +85,6 @@ CHECK_MAIN
     RUN(each_store_watches_the_files_of_an_absent_account);
     RUN(only_the_home_tells_and_no_end_becomes_an_absence_again);
     RUN(the_home_watches_the_mail_of_a_removed_user_and_tells_only_its_end);
+    RUN(found_mail_is_judged_before_the_account_opens);
     RUN(the_record_names_a_lost_inbox_until_the_home_has_it_again);
 }

@@ -98,6 +98,9 @@ static void a_replay_skips_only_what_is_safe(void)
         CHECK_EQ(replay_plan(&x, &n, &f), skips ? REPLAY_SKIP : REPLAY_SEND);
         f.unsettled = true;
         CHECK_EQ(replay_plan(&x, &n, &f), skips ? REPLAY_SKIP : REPLAY_WAIT);
+        f.absent = true;
+        f.now_ms = FIRE_MS + 1000ull * SHADOW_KEPT_MS;
+        CHECK_EQ(replay_plan(&x, &n, &f) == REPLAY_PARK, !skips && n.outcome == OUTCOME_STORED);
     }
 }
 

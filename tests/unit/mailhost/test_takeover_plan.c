@@ -116,6 +116,7 @@ static void a_copy_that_may_be_of_a_former_owner_waits(void)
          TAKEOVER_FORMER},
         {{.step = TAKEOVER_ASKS, .listed = 1, .foreign_inbox = true}, TAKEOVER_RAISES},
         {{.step = TAKEOVER_ASKS, .listed = 1, .foreign_mail = true}, TAKEOVER_RAISES},
+        {{.step = TAKEOVER_ASKS, .listed = 1, .unchecked = true}, TAKEOVER_UNCHECKED},
     };
     CHECK_ROWS(rows);
 }

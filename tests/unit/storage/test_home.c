@@ -919,6 +919,18 @@ static enum status claim(struct rig *r, const char *store, Mq__Claim facts)
     return rig_run(r, &c);
 }
 
+static enum status finds(struct rig *r, const char *store, struct uuid inbox)
+{
+    Mq__Account account = MQ__ACCOUNT__INIT;
+    RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
+    account.inbox = (ProtobufCBinaryData){sizeof(inbox), inbox.bytes};
+    c_home_confirm.user = (char *)(uintptr_t) "ada";
+    c_home_confirm.store = (char *)(uintptr_t)store;
+    c_home_confirm.word = HOME_FINDS;
+    c_home_confirm.account = &account;
+    return rig_run(r, &c);
+}
+
 static void a_new_name_begins_where_its_mail_is(void)
 {
     struct rig r;
@@ -935,6 +947,27 @@ static void a_new_name_begins_where_its_mail_is(void)
     CHECK_STR_EQ(home(&r), "none");
     CHECK_OK(claim(&r, "home", (Mq__Claim){.has_no_mail = true}));
     CHECK_STR_EQ(home(&r), "copy 1 > copy");
+    CHECK_OK(finds(&r, "copy", (struct uuid){{7}})); /* no account has had that mail */
+    CHECK_STR_EQ(home(&r), "home 2");
+    CHECK_EQ(confirm(&r, "copy", 2), STATUS_CONFLICT);
+    CHECK_STR_EQ(account(&r), "open, 2 users");
+    rig_close(&r);
+}
+
+static void found_mail_is_doubted_only_if_the_home_lacks_it(void)
+{
+    struct rig r;
+    open_two(&r);
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    Mq__QueryResult *user = mailboxes(&r);
+    struct uuid inbox = uuid_of(user->mailboxes[0]->guid.data, user->mailboxes[0]->guid.len);
+    mq__query_result__free_unpacked(user, NULL);
+    CHECK_OK(finds(&r, "copy", inbox));
+    CHECK_OK(finds(&r, "home", (struct uuid){{7}}));
+    CHECK_STR_EQ(noted(&r), "uncopied 0");
+    CHECK_OK(finds(&r, "copy", (struct uuid){{7}}));
+    CHECK_STR_EQ(noted(&r), "inbox, uncopied 0");
+    CHECK_STR_EQ(home(&r), "home 1");
     rig_close(&r);
 }
 
@@ -1349,6 +1382,7 @@ CHECK_MAIN
     RUN(a_message_that_is_younger_than_the_last_report_has_no_copy);
     RUN(only_an_order_that_names_the_user_opens_a_former_inbox);
     RUN(a_new_name_begins_where_its_mail_is);
+    RUN(found_mail_is_doubted_only_if_the_home_lacks_it);
     RUN(a_new_name_follows_the_users_of_a_lost_store);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
     RUN(a_store_that_is_forgotten_is_no_next_home);
