@@ -343,7 +343,7 @@ static bool is_found_mail(const struct look *l)
 static bool note_user(struct look *l, bool asked)
 {
     struct account_note *n = &l->noted, *now = &l->now;
-    bool unasked = !asked && (n->unasked || is_found_mail(l));
+    bool unasked = n->unasked || (!asked && is_found_mail(l));
     if (!uuid_zero(&now->inbox)) {
         follow_rename(l, &now->inbox);
         note_name(l, &now->inbox);
@@ -352,7 +352,7 @@ static bool note_user(struct look *l, bool asked)
     bool moved =
         !uuid_zero(&now->inbox) &&
         (strcmp(now->sign, n->sign) != 0 || now->mount != n->mount || now->identity != n->identity);
-    if (same && !moved && n->absent_ms == 0 && n->unasked == unasked) {
+    if (same && !moved && n->absent_ms == 0) {
         return true;
     }
     if (same && !moved) {
@@ -501,8 +501,9 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (n->state != NOTE_NONE && n->since_ms < q->ended_ms && !follow_end(l, q)) {
         return false;
     }
-    if (n->state != NOTE_NONE && n->ended_ms < q->ended_ms) {
-        n->ended_ms = q->ended_ms;
+    if (n->state != NOTE_NONE && (n->ended_ms < q->ended_ms || (n->unasked && q->asked))) {
+        n->ended_ms = n->ended_ms < q->ended_ms ? q->ended_ms : n->ended_ms;
+        n->unasked &= !q->asked;
         (void)account_note_write(l->notes, l->dovecot->user, n);
     }
     if (n->state == NOTE_LIVES && !known && n->absent_ms == 0) {

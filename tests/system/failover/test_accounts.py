@@ -77,6 +77,16 @@ class Office:
         self.names.add(user)
         return self.ledger.client(user)
 
+    def gets_uncopied_mail(self, user):
+        """Shanghai's shadow knows of the delivery. Returns what shadows.stop_copying() does."""
+        beijing, client = self.sites.beijing, self.ledger.client(user)
+        copy_again = shadows.stop_copying(user, to=self.sites.shanghai)
+        [last] = client.gets_mail(at=beijing)
+        eventually(lambda: last in client.reads(at=beijing))
+        delivered = time.time()
+        eventually(lambda: f"to=<{user}>" in beijing.postfix.log() and time.time() > delivered + 3)
+        return copy_again
+
     def wait_until(self, user, account):
         """A feed needs one sweep to see a change."""
         __tracebackhide__ = True
@@ -267,11 +277,7 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
         eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
     office.disables(disabled)
     office.wait_until(disabled, "absent")
-    copy_again = shadows.stop_copying(paused, to=shanghai)
-    [last] = ledger.client(paused).gets_mail(at=beijing)
-    eventually(lambda: last in ledger.client(paused).reads(at=beijing))
-    delivered = time.time()
-    eventually(lambda: f"to=<{paused}>" in beijing.postfix.log() and time.time() > delivered + 3)
+    copy_again = office.gets_uncopied_mail(paused)
 
     print("Beijing burns. Five users wait, and status has a command for each answer.")
     beijing.burn()
@@ -334,11 +340,7 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     anna = office.disables(ANNA)
     eventually(lambda: beijing.dovecot.home(ANNA).rename(beijing.dovecot.home(f"new-{ANNA}")))
     office.wait_until(ANNA, "ended")
-    copy_again = shadows.stop_copying(BORIS, to=shanghai)
-    [last] = ledger.client(BORIS).gets_mail(at=beijing)
-    eventually(lambda: last in ledger.client(BORIS).reads(at=beijing))
-    delivered = time.time()
-    eventually(lambda: f"to=<{BORIS}>" in beijing.postfix.log() and time.time() > delivered + 3)
+    copy_again = office.gets_uncopied_mail(BORIS)
 
     beijing.burn()
     copy_again()
