@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/hash.h"
 #include "base/log_line.h"
 #include "base/text.h"
 #include "mailhost/cluster/user_record.h"
@@ -46,7 +45,9 @@ enum accounts_work accounts_plan(const struct accounts_facts *f)
         return ACCOUNTS_LOOK;
     }
     if (!f->missing) {
-        return f->reported && (!f->looked || f->outdated) ? ACCOUNTS_LOOK : ACCOUNTS_NOTHING;
+        return f->reported && (!f->looked || f->outdated || (f->renamed && f->at_home))
+                   ? ACCOUNTS_LOOK
+                   : ACCOUNTS_NOTHING;
     }
     return f->recorded == ACCOUNT_ABSENT || (f->renamed && f->at_home) ? ACCOUNTS_LOOK_AT_FILES
                                                                        : ACCOUNTS_NOTHING;
@@ -154,6 +155,7 @@ static void tell(struct accounts *a, struct home_user *u, enum home_word word)
 {
     Mq__HomeConfirm m = MQ__HOME_CONFIRM__INIT;
     Mq__Account account = MQ__ACCOUNT__INIT;
+    Mq__Claim claim = MQ__CLAIM__INIT;
     const struct account_answer *found = &u->account.found;
     struct accounts_tell *t = free_tell(a);
     struct uuid former = word == HOME_FINDS ? found->inbox : former_inbox(a, u);
@@ -170,6 +172,8 @@ static void tell(struct accounts *a, struct home_user *u, enum home_word word)
     m.store = (char *)a->homes->config->store;
     m.word = word;
     m.account = &account;
+    claim.is_alone = problem_find(a->homes->problems, PROBLEM_COPY_FEED, "") != NULL;
+    m.claim = word == HOME_FINDS ? &claim : NULL;
     *t = (struct accounts_tell){{.done = on_told, .arg = a}, u, word == HOME_FINDS};
     (void)user_record_confirm(&t->call, a->homes->uplink, &m);
 }
@@ -188,11 +192,10 @@ static void on_searched(struct accounts *a, struct buffer *names)
         }
     }
     if (n > 0) {
-        problem_raise(
-            a->homes->problems, PROBLEM_ABSENT, "orphans", clock_wall_ms(&clock_system),
-            &(struct problem_facts){.cause = CAUSE_UNLISTED, .names = {one, one}, .numbers = {n}});
+        problem_raise(a->homes->problems, PROBLEM_ORPHANS, "", clock_wall_ms(&clock_system),
+                      &(struct problem_facts){.names = {one, one}, .numbers = {n}});
     } else if (name != NULL && strcmp(name, ORPHANS_END) == 0) {
-        problem_clear(a->homes->problems, PROBLEM_ABSENT, "orphans");
+        problem_clear(a->homes->problems, PROBLEM_ORPHANS, "");
         a->search_ms = uv_now(a->homes->loop) + ACCOUNTS_AGAIN_MS;
     }
 }
@@ -272,20 +275,8 @@ static uint64_t reported_ms(const struct accounts *a, const struct feed_user *li
     return ms != 0 ? clock_wall_ms(&clock_system) - (uv_now(a->homes->loop) - ms) : 0;
 }
 
-struct renaming {
-    uint64_t heir;
-    const struct home_user *former;
-};
-
-static void find_former(void *arg, struct home_user *u)
-{
-    struct renaming *r = arg;
-    r->former = u->account.renamed && u->account.heir == r->heir ? u : r->former;
-}
-
 static void look(struct accounts *a, struct home_user *u)
 {
-    struct renaming r = {hash_bytes(HASH_START, u->name, strlen(u->name)), NULL};
     const struct feed_user *listed = roster_find(a->roster, u->name);
     struct accounts_facts f = facts_of(a, u);
     enum accounts_work work = accounts_plan(&f);
@@ -302,15 +293,13 @@ static void look(struct accounts *a, struct home_user *u)
                                  .only_files = work == ACCOUNTS_LOOK_AT_FILES,
                                  .asked = f.asked && !f.forgotten};
     bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes || f.unasked;
-    if (f.at_home && u->home.unraised && !f.missing) {
-        homes_each(a->homes, find_former, &r);
-    }
+    const struct home_user *former = u->home.unraised ? homes_find_former(a->homes, u->name) : NULL;
     if ((f.unsettled && !f.at_home && !a->is_clear(a, u->name)) ||
-        (r.former != NULL && !homes_settled(r.former, r.former->account.ended_ms))) {
+        (former != NULL && !homes_settled(former, former->account.ended_ms))) {
         list_push_back(&a->later, &u->account.due);
         return;
     }
-    text_format(q.former, sizeof(q.former), "%s", r.former != NULL ? r.former->name : "");
+    text_format(q.former, sizeof(q.former), "%s", former != NULL ? former->name : "");
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {
         a->user = u;
@@ -329,6 +318,7 @@ enum gap {
     GAP_RETURNED, /* it is open again, and the home lacks the INBOX from before */
     GAP_UNKNOWN,  /* only the Dovecot of the copy lacks the name */
     GAP_AWAITED,  /* a replay waits for the account */
+    GAP_RENAMED,  /* a replay, or mail without a copy, waits for the new name */
     GAP_NONE
 };
 
@@ -338,12 +328,16 @@ static enum gap gap_of(const struct accounts *a, const struct home_user *u)
     bool at_home = is_at_home(a, u), is_known = u->account.found.state == ACCOUNT_OPEN;
     if (u->account.awaited_ms != 0 &&
         uv_now(a->homes->loop) < u->account.awaited_ms + ACCOUNTS_AWAITED_MS) {
-        return GAP_AWAITED;
+        return u->account.recorded == ACCOUNT_ABSENT ? GAP_AWAITED : GAP_RENAMED;
     }
     if (!a->copies || u->homeless || u->account.looked_ms == 0 ||
         !(at_home || strcmp(u->home.store, c->copies[COPY_PARTNER].store) == 0 ||
           strcmp(u->home.store, c->copies[COPY_THIRD].store) == 0)) {
         return GAP_NONE;
+    }
+    if (at_home && u->account.renamed && u->account.uncopied != UNCOPIED_NONE &&
+        u->account.recorded != ACCOUNT_ABSENT) {
+        return GAP_RENAMED;
     }
     if (u->account.recorded == ACCOUNT_ABSENT) {
         return homes_lacks_inbox(u) || (at_home && u->account.uncopied != UNCOPIED_NONE)
@@ -378,9 +372,9 @@ static void count_user(void *arg, struct home_user *u)
 /* The watch has no row of a removed user, so the record is asked for the named ones. */
 static void say_problems(struct accounts *a)
 {
-    static const char *const objects[] = {"", "returned", "unknown", "awaited"};
+    static const char *const objects[] = {"", "returned", "unknown", "awaited", "renamed"};
     static const enum problem_cause causes[] = {CAUSE_NONE, CAUSE_FORMER, CAUSE_UNSET,
-                                                CAUSE_DELIVERY};
+                                                CAUSE_DELIVERY, CAUSE_NO_NAME};
     struct count n = {.accounts = a};
     a->recounts = false;
     a->named = NULL;

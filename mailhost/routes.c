@@ -454,6 +454,11 @@ static void search_home(struct routes *r, struct feed_user *u)
     uint64_t waited_ms = uv_now(r->loop) - u->unrouted_ms;
     facts.is_alone = r->has_claims && problem_find(r->problems, PROBLEM_COPY_FEED, "") != NULL;
     facts.has_no_mail = !has_mail(u) && u->clean_ms != 0 && u->pending_since_ms == 0;
+    const struct home_user *former = homes_find_former(r->homes, u->name);
+    if (former != NULL) {
+        facts.former =
+            strcmp(former->home.store, r->config->store) == 0 ? FORMER_HERE : FORMER_ELSEWHERE;
+    }
     if (waited_ms < ROUTES_CLAIM_MS && !facts.is_alone) {
         facts.named_ms = clock_wall_ms(&clock_system) - waited_ms;
     }

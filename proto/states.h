@@ -117,6 +117,9 @@ enum renamed {
     RENAMED_OVER /* it has gone, or has its new name */
 };
 
+/* Where the home of the account is whose renamed directory has a new name. */
+enum former_home { FORMER_NONE, FORMER_HERE, FORMER_ELSEWHERE };
+
 /* The mail that a run of the copier carries. */
 enum mail_way {
     MAIL_TO_COPY,

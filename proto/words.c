@@ -69,6 +69,7 @@ static const char *const problem_ids[] = {
     [PROBLEM_PARTNER_QUEUE] = "MQ-SHADOW-WAITS",
     [PROBLEM_QUEUE_FORGEABLE] = "MQ-FEED-QUEUE-FORGEABLE",
     [PROBLEM_ABSENT] = "MQ-COPY-ABSENT",
+    [PROBLEM_ORPHANS] = "MQ-COPY-ORPHANS",
 };
 
 #define LOOK_AT_USER                                                                  \
@@ -95,7 +96,8 @@ static const char *const problem_ids[] = {
     "If it has grown suddenly, look for an attack before you shorten that"
 #define FOR_A_NEW_PERSON(user) \
     "If a new person has the name: clusterctl held release " user " --plan"
-#define CONFIGURE "run mailfeed configure on that host"
+#define OR_REMOVE(what) "If nobody needs that mail, remove " what ". A replay then bounces"
+#define CONFIGURE       "run mailfeed configure on that host"
 #define HANDOVER_AGAIN                                                                           \
     "see what else clusterctl status -v finds. The feed tries again, each time later, up to 10 " \
     "minutes. clusterctl home show USER says how to stop the move"
@@ -457,16 +459,19 @@ static const struct problem_row {
      "%u {user has|users have} no copy here, because only the Dovecot of the home knows {the "
      "name:|the names; one is} %n",
      "give both sites the same user database, or add %n to that of this host"},
-    {PROBLEM_ABSENT, CAUSE_UNLISTED,
-     "%u mail {directory belongs|directories belong} to no account that Dovecot knows, and may "
-     "have no copy{:|; one is} %n",
-     "enable %n at both sites until clusterctl status is OK. If that mail needs no copy, move its "
-     "directory away, or add the name to [dovecot] exclude_users"},
     {PROBLEM_ABSENT, CAUSE_DELIVERY,
      "the last mail of %u disabled {account|accounts} waits on this host for a replay{:|; one is} "
      "%n",
-     "enable %n, or its new name after a rename. If nobody needs that mail, remove its directory "
-     "at the home"},
+     "enable %n. " OR_REMOVE("its directory at the home")},
+    {PROBLEM_ABSENT, CAUSE_NO_NAME,
+     "the last mail of %u renamed {account|accounts} is at one site only, and waits for the new "
+     "{name:|names; one was} %n",
+     "enable the name to which you have moved the directory of %n. " OR_REMOVE("that directory")},
+    {PROBLEM_ORPHANS, CAUSE_NONE,
+     "%u mail {directory is|directories are} not copied, because Dovecot knows no such "
+     "{account:|accounts; one is} %n",
+     "to give that mail a copy, enable %n at both sites until it is copied. If it needs none, do "
+     "nothing, or move it out of the directory that has the mail of your users"},
     {PROBLEM_CLOSED, CAUSE_NONE,
      "%u {user has|users have} no mail. A failover has closed this store for them, and the next "
      "home "
@@ -686,6 +691,7 @@ enum severity problem_severity(uint32_t kind, uint32_t mode)
                    (of_routing && mode >= MODE_MANUAL)
                ? SEVERITY_RED
            : kind == PROBLEM_PROBE_SMTP || kind == PROBLEM_DEFERS ? SEVERITY_ORANGE
+           : kind == PROBLEM_ORPHANS                              ? SEVERITY_BLUE
                                                                   : SEVERITY_YELLOW;
 }
 

@@ -82,6 +82,7 @@ enum problem_kind {
     PROBLEM_PARTNER_QUEUE,   /* mail waits at a silent partner */
     PROBLEM_QUEUE_FORGEABLE, /* any local account can write into the log of Postfix */
     PROBLEM_ABSENT,          /* the mail of an absent account is at one site only */
+    PROBLEM_ORPHANS,         /* mail directories belong to no account */
     PROBLEM_KINDS
 };
 

@@ -408,12 +408,16 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
         return;
     }
     bool leaves = owner.home.account == ACCOUNT_OPEN && c->state != ACCOUNT_OPEN;
-    if (c->state != ACCOUNT_ABSENT) {
-        owner.home.inbox = uuid_of(c->inbox.data, c->inbox.len);
-        owner.home.doubted = !uuid_zero(&owner.home.inbox);
+    bool renamed =
+        c->renamed == RENAMED_WAITS || (owner.home.renamed && c->renamed != RENAMED_OVER);
+    if (c->state != ACCOUNT_ABSENT && !renamed) {
         owner.home.uncopied = UNCOPIED_NONE;
     } else if (c->written_ms > (leaves ? sum_up_mail(a, &owner) : 0)) {
         owner.home.uncopied = UNCOPIED_AT_HOME;
+    }
+    if (c->state != ACCOUNT_ABSENT) {
+        owner.home.inbox = uuid_of(c->inbox.data, c->inbox.len);
+        owner.home.doubted = !uuid_zero(&owner.home.inbox);
     }
     apply_owner_put(a, apply_text(user), &owner);
     if (leaves) {
@@ -428,7 +432,7 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
         h.heir = c->heir;
     }
     h.account = (uint8_t)c->state;
-    h.renamed = c->renamed == RENAMED_WAITS || (h.renamed && c->renamed != RENAMED_OVER);
+    h.renamed = renamed;
     h.absences += leaves && h.absences < UINT32_MAX;
     h.ended_ms = ended_ms > h.ended_ms ? ended_ms : h.ended_ms;
     h.repair = c->state == ACCOUNT_OPEN ? h.repair : REPAIR_NONE;
@@ -449,7 +453,8 @@ static void begin_elsewhere(struct apply *a, struct bytes user, struct owner_row
     h.generation++;
     h.since_ms = a->rows->system.time_ms;
     h.stage = MOVE_RELEASED;
-    h.unraised = h.displaced = true;
+    h.unraised = true;
+    h.displaced = !apply_home_due(a, store, owner);
     change_home(a, user, owner, &h);
 }
 
@@ -461,7 +466,7 @@ static uint32_t store_at_site(struct apply *a, const struct owner_row *owner)
     return rows_get(a->rows, TABLE_STORE, &k, &value) && value.size == 4 ? get_le32(value.data) : 0;
 }
 
-/* Has this store taken, or is it taking, all users from the store at the user's site? */
+/* Has this store taken, or is it taking, all other users from the store at the user's site? */
 static bool stands_in(struct apply *a, const struct owner_row *owner, uint32_t store,
                       const char *name)
 {
@@ -470,7 +475,8 @@ static bool stands_in(struct apply *a, const struct owner_row *owner, uint32_t s
     struct bytes value;
     const struct store_row *lost = number == 0 ? NULL : rows_store_state(a->rows, number, false);
     const struct store_row *here = rows_store_state(a->rows, store, false);
-    return lost != NULL && here != NULL && lost->homes <= here->moves &&
+    return lost != NULL && here != NULL &&
+           lost->homes + (owner->home.next == store) <= here->moves &&
            rows_get(a->rows, TABLE_STORE, &k, &value) && store_copies_have(value, apply_text(name));
 }
 
@@ -511,7 +517,11 @@ static void claim(struct apply *a, struct bytes user, struct owner_row *owner, u
     const Mq__Claim *x = c->claim != NULL ? c->claim : &plain;
     bool is_due = apply_home_due(a, store, owner);
     uint32_t other = is_due && x->has_no_mail ? store_with_mail(a, owner) : 0;
-    if (is_due && owner->mailboxes == 0 && !waits_for_partner(a, store, x->named_ms)) {
+    if (is_due && owner->mailboxes == 0 && x->former != FORMER_NONE) {
+        if (x->former == FORMER_HERE && x->has_no_mail) { /* the old name has had a failover */
+            begin_elsewhere(a, user, owner, store);
+        }
+    } else if (is_due && owner->mailboxes == 0 && !waits_for_partner(a, store, x->named_ms)) {
         apply_home_begin(a, user, store, 0);
     } else if (other != 0 && other != store) {
         begin_elsewhere(a, user, owner, other);
@@ -522,11 +532,14 @@ static void claim(struct apply *a, struct bytes user, struct owner_row *owner, u
 }
 
 /* A store that has not served the user yet may have become the home only because of this mail. It
- * gives the user to the store at the user's site. A held INBOX is one that the home has lost. */
+ * gives the user to the store at the user's site. If that one is lost, the user then waits as in
+ * its failover. A held INBOX is one that the home has lost. */
 static void doubt(struct apply *a, struct bytes user, struct owner_row *owner, uint32_t store,
-                  struct uuid inbox)
+                  const Mq__HomeConfirm *c)
 {
     struct home h = owner->home;
+    struct uuid inbox = uuid_of(c->account->inbox.data, c->account->inbox.len);
+    bool is_lost = c->claim != NULL && c->claim->is_alone && stands_in(a, owner, store, c->store);
     uint32_t home = h.store == store && h.unraised ? store_at_site(a, owner) : h.store;
     struct mailbox_row *m = rows_mailbox_find(a->rows, owner->number, inbox.bytes);
     if (home == 0 || home == store || uuid_zero(&inbox) || !uuid_zero(&h.inbox) ||
@@ -535,10 +548,16 @@ static void doubt(struct apply *a, struct bytes user, struct owner_row *owner, u
     }
     h.inbox = inbox;
     h.doubted = true;
-    change_home(a, user, owner, &h);
     if (home != h.store) {
-        apply_home_begin(a, user, home, 0);
+        h.store = home;
+        h.next = is_lost ? store : 0;
+        h.stage = MOVE_FORCED;
+        h.generation++;
+        h.since_ms = a->rows->system.time_ms;
+        h.unraised = false;
+        h.displaced = is_lost;
     }
+    change_home(a, user, owner, &h);
 }
 
 /* Applies a HomeConfirm of the present home. Each one may arrive twice. */
@@ -571,6 +590,21 @@ static enum status follow_home(struct apply *a, struct bytes user, struct owner_
     return OK;
 }
 
+/* The mail of a doubted INBOX is at the home now, perhaps in another INBOX. An undelete or a seed
+ * brings none of it. */
+static void end_repair(struct apply *a, struct bytes user, struct owner_row *owner)
+{
+    bool restored = owner->home.repair == REPAIR_RESTORE && owner->home.undelete.since_ms == 0;
+    owner->home.repair = REPAIR_NONE;
+    apply_owner_put(a, user, owner);
+    if (restored && owner->home.doubted) {
+        struct home h = owner->home;
+        h.doubted = false;
+        h.inbox = (struct uuid){0};
+        change_home(a, user, owner, &h);
+    }
+}
+
 enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
 {
     enum status s = OK;
@@ -591,7 +625,7 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
     }
     if (c->word == HOME_FINDS && c->account != NULL) {
         if (store != 0 && !apply_store_is_stranger(a, store, apply_text(c->store), &owner.home)) {
-            doubt(a, user, &owner, store, uuid_of(c->account->inbox.data, c->account->inbox.len));
+            doubt(a, user, &owner, store, c);
         }
         return OK;
     }
@@ -609,8 +643,7 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
     }
     if (store != 0 && store == owner.home.store && c->generation == owner.home.generation) {
         if (owner.home.repair != REPAIR_NONE && c->repair_ms == owner.home.repair_ms) {
-            owner.home.repair = REPAIR_NONE;
-            apply_owner_put(a, user, &owner);
+            end_repair(a, user, &owner);
         }
         return OK; /* without a repair, this is a repeated confirmation */
     }

@@ -29,6 +29,7 @@ struct former {
     const char *user; /* borrowed */
     char home[NAME_SIZE];
     bool exists;       /* the name has, or had, an INBOX that the home lacks */
+    bool has_ended;    /* the account, as the record has it */
     bool is_moving;    /* a takeover waits for the decision */
     uint32_t absences; /* Home.absences */
     uint64_t ended_ms; /* mail from before this time is the former owner's */
@@ -150,6 +151,7 @@ static enum status former_find(struct ctl *c, struct former *f)
         struct uuid lost = uuid_of(h->inbox.data, h->inbox.len);
         snprintf(f->home, sizeof(f->home), "%s", h->store);
         f->absences = h->absences;
+        f->has_ended = h->account == ACCOUNT_ENDED;
         f->is_moving = h->next[0] != '\0' && h->stage != MOVE_WAITS;
         f->exists |= h->doubted;
         reported_ms = h->since_ms > reported_ms ? h->since_ms : reported_ms;
@@ -183,11 +185,14 @@ static void former_plan(struct plan *p, const struct former *f)
     screen_set(p->s, "users", json_u64(1));
     screen_set(p->s, "mailboxes", json_u64(f->mailboxes));
     screen_set(p->s, "messages", json_u64(f->messages));
-    screen_summary(p->s, "%s: a new person has this name, and gets none of the old mail (up to %s)",
-                   p->name, COUNT(f->messages, "message", "messages"));
+    screen_summary(
+        p->s,
+        "%s: a new person has this name, and gets none of the mail that the home lacks (up to %s)",
+        p->name, COUNT(f->messages, "message", "messages"));
     screen_note(p->s,
                 "the old copy goes to the kept mail, and expires there. No undelete brings it "
-                "back. The mail at the home stays");
+                "back");
+    screen_note(p->s, "the new person can read all mail that the home has under this name now");
     screen_note(p->s, "if it is the same person, stop here: clusterctl %s %s --plan",
                 f->is_moving ? "failover --user" : "repair", text_word(f->user, "USER"));
 }
@@ -212,7 +217,7 @@ static enum status former_end(struct plan *p, const struct former *f)
         if (burst_end(&b) != OK || former_find(p->c, &now) != OK) {
             return p->c->error.status;
         }
-        if (now.absences != f->absences || now.mailboxes == 0) {
+        if (now.absences != f->absences || now.has_ended || now.mailboxes == 0) {
             return OK;
         }
     }

@@ -233,6 +233,14 @@ enum status run_home_show(struct ctl *c)
     return OK;
 }
 
+void home_warn_of_former(struct screen *s, const char *user)
+{
+    screen_note(s,
+                "this opens the old mail of %s. If a new person has this name, use clusterctl "
+                "held release USER instead",
+                user);
+}
+
 /* ---- list ---- */
 
 struct walk {

@@ -37,6 +37,8 @@ struct subject {
 
 /* Sums up the record of one user. user: borrowed by *out_u. */
 enum status home_look(struct ctl *c, const char *user, struct subject *out_u);
+/* For the plan of a command that opens mail which may be a former owner's. */
+void home_warn_of_former(struct screen *s, const char *user);
 /* u: valid for the call. */
 typedef enum status each_subject(void *arg, const struct subject *u, const Mq__LayoutShard *shard);
 /* The same, page by page, for all users who have a home. With a store, only for those whose home it

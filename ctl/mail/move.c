@@ -185,10 +185,7 @@ static void show_user(struct move *m, const struct subject *u, const struct hold
                     u->mailboxes, COUNT(x->diverged, "message differs", "messages differ"));
     }
     if (m->kind == FAILOVER && m->named.size > 0 && u->has_former_inbox) {
-        screen_note(m->plan->s,
-                    "this opens the old mail of %s. If a new person has this name, use clusterctl "
-                    "held release USER instead",
-                    u->user);
+        home_warn_of_former(m->plan->s, u->user);
     } else if (m->kind != FAILOVER && u->uncopied) {
         screen_note(m->plan->s, "%s will stay at the home while the copy lacks mail", u->user);
     }

@@ -247,6 +247,9 @@ static enum status plan_repair(struct repairs *m)
                     u->user, u->home, emptied ? "up to " : "",
                     COUNT(messages, "message", "messages"), copy.store, COUNT_IF_KNOWN(lacks, old));
     }
+    if (u->has_former_inbox) {
+        home_warn_of_former(m->plan->s, u->user);
+    }
     if (m->disputed > 0) {
         screen_line(m->plan->s, "  %s: the text in %s replaces the other one of %s", u->user,
                     m->c->arguments.options.good, COUNT(m->disputed, "message", "messages"));

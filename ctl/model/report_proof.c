@@ -67,7 +67,7 @@ bool proof_feed_leaves_out(const Mq__FeedStatus *s)
     static const enum problem_kind kinds[] = {
         PROBLEM_UNASSIGNED,    PROBLEM_USER_NAME, PROBLEM_USER_UNKNOWN, PROBLEM_USERS_MAX,
         PROBLEM_NAMESPACE,     PROBLEM_SAME_GUID, PROBLEM_QUEUE_FULL,   PROBLEM_QUEUE_UNASSIGNED,
-        PROBLEM_QUEUE_POSTFIX, PROBLEM_ABSENT,
+        PROBLEM_QUEUE_POSTFIX, PROBLEM_ABSENT,    PROBLEM_ORPHANS,
     };
     for (size_t i = 0; i < s->n_problems; i++) {
         bool leaves_out = s->problems[i]->kind >= PROBLEM_KINDS; /* a newer feed knows */

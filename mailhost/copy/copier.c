@@ -197,6 +197,9 @@ static void on_agreed(struct sender *sender)
     if (sender->run.probes) {
         schedule_apart(&l->copier->schedule, l->user);
     }
+    if (sender->run.way == MAIL_LOST && strcmp(sender->run.mailbox.name, "INBOX") == 0) {
+        l->user->restored = sender->run.mailbox.guid;
+    }
     if (sender->run.way != MAIL_KEPT) { /* the worker does that for kept mail */
         l->copier->name_here(l->copier, sender->run.mailbox.name);
     }

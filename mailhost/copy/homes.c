@@ -113,6 +113,19 @@ struct home_user *homes_find_heir(const struct homes *h, uint64_t heir)
     return u != NULL && u->home.generation != 0 ? u : NULL;
 }
 
+const struct home_user *homes_find_former(const struct homes *h, const char *user)
+{
+    uint64_t heir = hash_of(user);
+    list_each(at, &h->renamed)
+    {
+        const struct home_user *u = container_of(at, struct home_user, account.renames);
+        if (u->account.heir == heir && !u->homeless) {
+            return u;
+        }
+    }
+    return NULL;
+}
+
 /* NULL: out of memory. */
 static struct home_user *find_or_add(struct homes *h, const char *user)
 {
@@ -433,6 +446,10 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
                    p.home.unraised != before.unraised;
     bool is_news = u->read_ms == 0 || p.home.changed_ms != before.changed_ms;
     bool forgot = row->absences != u->account.absences;
+    if (forgot || row->account != u->account.recorded || row->renamed != u->account.renamed) {
+        u->account.forgot_ms = row->changed_ms;
+    }
+    set_member(&h->renamed, &h->renamed_n, &u->account.renames, row->renamed);
     u->account.recorded = row->account < ACCOUNTS ? (enum account_state)row->account : ACCOUNT_OPEN;
     u->account.ended_ms = row->ended_ms;
     u->account.absences = row->absences;
@@ -730,6 +747,7 @@ enum status homes_open(struct homes *h, struct error *e)
     list_init(&h->moving);
     list_init(&h->leaving);
     list_init(&h->evicted);
+    list_init(&h->renamed);
     h->watch.heard_ms = uv_now(h->loop);
     end_times(h);
     memset(h->times, 0, sizeof(h->times));

@@ -73,6 +73,8 @@ struct home_user {
         enum uncopied uncopied;
         bool doubted, renamed;
         uint64_t heir;
+        struct list renames; /* homes->renamed */
+        uint64_t forgot_ms;  /* replicated time. The safe times do not cover mail from before */
         struct account_answer found; /* by the last look of the helper */
         uint64_t found_ms;           /* since when the looks find that state */
         uint64_t looked_ms;          /* 0: there was no look */
@@ -131,8 +133,8 @@ struct homes {
     struct revoked revoked;
     struct state_file file;
     struct home_user *buckets[HOMES_BUCKETS];
-    struct list disputed, moving, leaving, evicted;
-    uint64_t disputed_n, moving_n, leaving_n, evicted_n;
+    struct list disputed, moving, leaving, evicted, renamed;
+    uint64_t disputed_n, moving_n, leaving_n, evicted_n, renamed_n;
     struct store_times times[TIMES]; /* with shadows: of the last whole round of the watch */
     struct home_question questions[HOMES_QUESTIONS_MAX];
     struct {
@@ -173,6 +175,8 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 struct home_user *homes_find(const struct homes *h, const char *user);
 /* The user whose name has this hash, as in Home.heir; or NULL. */
 struct home_user *homes_find_heir(const struct homes *h, uint64_t heir);
+/* The account whose renamed directory waits for this name; or NULL. */
+const struct home_user *homes_find_former(const struct homes *h, const char *user);
 /* May the store `from` write the user's mail to this one? The run waits since since_ms, by the
  * loop's clock. DONE: yes. AGAIN: a question or a sync is under way, so ask again soon. Else
  * NOT_HOME, NO_HOME or UNSURE. */

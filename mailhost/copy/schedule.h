@@ -83,6 +83,7 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     bool has_folders; /* set by the owner: its last visit found all mailboxes of the record */
     bool important;   /* set by the owner, as the next */
     struct uuid inbox;
+    struct uuid restored; /* the last INBOX that a repair has asked the copy for */
     /* Runs: */
     enum copy_state state;
     enum copy_reason why; /* while it runs: that of the next run, if `again` */

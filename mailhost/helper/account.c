@@ -434,16 +434,19 @@ static void read_last_ended(const struct look *l, const char *user, struct accou
     }
 }
 
-/* Until the new name is enabled, only the renamed directory shows it. */
-static uint64_t find_heir(const struct look *l)
+/* Until the new name is enabled, only the renamed directory shows it. A store that never had that
+ * directory knows that the rename is over when the new name has taken the copy. */
+static void find_heir(const struct look *l, struct account_answer *out)
 {
     char name[USER_NAME_MAX + 1];
     struct account_note n;
     read_last_ended(l, l->dovecot->user, &n);
-    bool found = (!uuid_zero(&n.inbox) && find_other_name(l, &n.inbox, name)) ||
-                 (n.moved[0] != '\0' && strcmp(n.moved, n.sign) != 0 &&
-                  account_files_name(&n, l->dovecot->user, n.moved, name));
-    return found ? hash_bytes(HASH_START, name, strlen(name)) : 0;
+    bool is_taken = !uuid_zero(&n.inbox) && find_other_name(l, &n.inbox, name);
+    if (is_taken || (n.moved[0] != '\0' && strcmp(n.moved, n.sign) != 0 &&
+                     account_files_name(&n, l->dovecot->user, n.moved, name))) {
+        out->heir = hash_bytes(HASH_START, name, strlen(name));
+    }
+    out->renamed = is_taken && out->renamed == RENAMED_UNKNOWN ? RENAMED_OVER : out->renamed;
 }
 
 /* The home was lost after the rename of the directory, so no run names the INBOX. */
@@ -557,7 +560,7 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     }
     out->lost = l.lost;
     out->renamed = follow_renamed(&l, q);
-    out->heir = find_heir(&l);
+    find_heir(&l, out);
     out->unasked = out->state == ACCOUNT_OPEN && n->unasked;
     if (done && q->at_home && out->state == ACCOUNT_ABSENT) {
         out->written_ms = account_files_written_ms(

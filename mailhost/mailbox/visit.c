@@ -294,6 +294,11 @@ bool visit_inbox_replaced(struct feed_user *u, const struct visit_box *boxes, ui
         inbox = strcmp(boxes[i].name, "INBOX") == 0 ? &boxes[i] : NULL;
     }
     const struct feed_mailbox *known = inbox == NULL ? NULL : feed_user_find(u, &inbox->guid);
+    for (unsigned to = 0; inbox != NULL && to < COPIES; to++) {
+        if (!uuid_zero(&inbox->guid) && uuid_equal(&inbox->guid, &u->copy[to].restored)) {
+            return false;
+        }
+    }
     for (uint32_t i = 0; i < u->mailboxes_n; i++) {
         const struct feed_mailbox *m = &u->mailboxes[i];
         bool missing = m->present && m->name_hash == hash && !listed(boxes, n, &m->guid);

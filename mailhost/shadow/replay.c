@@ -97,6 +97,21 @@ static bool searches(enum replay_step step)
     return step == REPLAY_LOOK || step == REPLAY_CHECK;
 }
 
+/* The record forgets the mailboxes of an account that leaves, and the safe time then passes their
+ * uncopied mail. So older mail is searched for, unless the row says that all had its copy. */
+static uint64_t safe_ms_of(const struct note *n, const struct spool_user *loss)
+{
+    const struct home_user *u = n->named;
+    if (u == NULL || n->at_ms >= u->account.forgot_ms + REPLAY_CLOCKS_MS ||
+        u->account.forgot_ms == 0 ||
+        ((u->account.recorded == ACCOUNT_ABSENT || u->account.renamed) &&
+         u->account.uncopied == UNCOPIED_NONE)) {
+        return loss->safe_ms;
+    }
+    uint64_t since_ms = n->renamed_ms != 0 ? 0 : u->account.ended_ms;
+    return since_ms < loss->safe_ms ? since_ms : loss->safe_ms;
+}
+
 /* u: NULL if the address has no known user. loser: whose loss counts, as in struct spool_user. */
 static enum replay_step plan_for(struct replay *r, const struct shadow *x, const struct note *n,
                                  const struct home_user *u, const char *loser)
@@ -108,9 +123,11 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
     bool left = u != NULL && loss != NULL && !u->home.closed &&
                 u->home.generation >= loss->generation &&
                 strcmp(u->home.store, r->spool->config->store) != 0;
-    /* The old home has taken the user back. A look here must wait until its mail is copied. */
-    bool lags = left && u->home.generation == loss->generation && n->outcome >= OUTCOME_MARKED &&
-                r->homes->times[TIMES_PARTNER].safe_ms < u->home.changed_ms;
+    /* The old home has taken the user back, or an absent account has returned there. A look here
+     * must wait until its mail is copied. */
+    bool lags =
+        left && (u->home.generation == loss->generation || n->at_ms < u->account.forgot_ms) &&
+        n->outcome >= OUTCOME_MARKED && r->homes->times[TIMES_PARTNER].safe_ms < u->home.changed_ms;
     bool has_new_owner =
         u != NULL && u->account.recorded == ACCOUNT_OPEN && u->account.ended_ms > n->renamed_ms;
     struct replay_facts f = {.successor = next != NULL && next->size > 0,
@@ -120,7 +137,7 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
                              .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags ||
                                           (u != NULL && !r->takes_mail(r, u, restored)),
                              .lost_ms = loss != NULL ? loss->lost_ms : 0,
-                             .safe_ms = loss != NULL ? loss->safe_ms : 0,
+                             .safe_ms = loss != NULL ? safe_ms_of(n, loss) : 0,
                              .left_ms = left ? u->home.changed_ms : 0,
                              .former_ms = has_new_owner ? u->account.ended_ms : 0,
                              .heard_ms = r->homes->times[TIMES_PARTNER].complete_ms,
@@ -390,16 +407,17 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
 {
     struct replay *r = l->replay;
     struct shadow **all = (void *)l->shadows.data;
-    bool has_gone = /* the record learns that within a sweep */
-        !whole && l->dsync.end == DSYNC_NO_USER && l->user->account.recorded != ACCOUNT_ENDED &&
-        !l->user->homeless;
+    /* The name has gone, or a new person has it. The record learns that within a sweep. */
+    bool is_stale = !l->user->homeless && (l->user->account.recorded == ACCOUNT_ENDED
+                                               ? whole
+                                               : !whole && l->dsync.end == DSYNC_NO_USER);
     for (size_t i = 0; i < l->shadows.size / sizeof(struct shadow *); i++) {
         struct shadow *x = all[i];
         bool has = whole && has_id(found, x->id);
         x->users--;
         for (struct note *n = x->notes; n < x->notes + x->notes_n && !r->canceled; n++) {
             enum replay_step step = n->user == l->user ? step_of(r, x, n) : REPLAY_SKIP;
-            if (step == REPLAY_LOOK && !(has_gone && n->outcome == OUTCOME_STORED)) {
+            if (step == REPLAY_LOOK && !(is_stale && n->outcome == OUTCOME_STORED)) {
                 n->looks = (uint8_t)(whole ? REPLAY_LOOKS : n->looks + 1u);
             } else if (step == REPLAY_CHECK) {
                 n->checks_left = (uint8_t)(has ? 0 : n->checks_left - 1u);
@@ -413,7 +431,7 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
         }
     }
     buffer_clear(&l->shadows);
-    l->again_ms = whole ? 0 : now_ms(r) + REPLAY_REST_MS;
+    l->again_ms = whole && !is_stale ? 0 : now_ms(r) + REPLAY_REST_MS;
     l->user = NULL;
 }
 

@@ -148,6 +148,17 @@ static unsigned reminder_of(const struct findings *f)
     return 0;
 }
 
+/* Such directories may stay for good, so they hide no other reminder, and no step of the set-up. */
+static unsigned reminder_of_orphans(const struct findings *f)
+{
+    for (unsigned i = 0; f->severity == SEVERITY_BLUE && i < f->n; i++) {
+        if (f->items[i].problem == PROBLEM_ORPHANS) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
 void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struct verdict *v)
 {
     struct mail_sums sums;
@@ -169,4 +180,5 @@ void verdict_judge_mail(const struct observation *o, Mq__StatusView *view, struc
     if (v->summary_severity <= SEVERITY_BLUE && v->reminder == 0 && sums.whole) {
         setup_judge(o, view, &sums, &step);
     }
+    v->reminder = v->reminder != 0 ? v->reminder : reminder_of_orphans(&v->findings);
 }

@@ -307,14 +307,17 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
     def orphans():
         return sorted(int(n) for n in re.findall(r"(\d+) mail director", cluster.details()))
 
-    dormant, idle, busy, late = (f"{n}@beijing.test" for n in "dormant idle busy late".split())
-    for site, user in ((beijing, dormant), (shanghai, idle), (shanghai, busy), (shanghai, late)):
-        put_file(user, site)
+    dormant, *left = (f"{name}@beijing.test" for name in "dormant idle same busy late next".split())
+    idle, same, busy, late, hired = left
+    put_file(dormant, beijing)
+    for user in left:
+        put_file(user, shanghai)
     sites.start(*USERS, format="maildir", mode="manual")
     for user in USERS:
         ledger.client(user).appends(at=beijing)
-    eventually(orphans, equals=[1, 3])
-    assert not re.search("two sites|: 0 messages", cluster.details())
+    eventually(orphans, equals=[1, 5])
+    eventually(cluster.says_all_mail_is_twice)
+    assert "MQ-COPY-ORPHANS" in cluster.screen("status")
 
     print("An account that was disabled comes back. New people get two of the old names.")
     add(sites, dormant, idle)
@@ -323,11 +326,18 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
     cluster.change(f"held release {idle}", confirm=idle)
     eventually(lambda: ledger.client(idle).appends(at=shanghai))
     sites.wait_until_equal(dormant, idle)
-    put_file(busy, beijing)
-    add(sites, busy)
-    eventually(lambda: "another person's" in cluster.screen(f"home show {busy}"))
+    for user in (same, busy):
+        put_file(user, beijing)
+        add(sites, user)
+        eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
+    assert "opens the old mail" in cluster.screen(f"repair {same} --plan")
+    cluster.change(f"repair {same}", confirm=same)
+    eventually(lambda: not re.search("another|under way", cluster.screen(f"home show {same}")))
+    sites.wait_until_equal(same)
+    assert len(ledger.client(same).reads(at=beijing)) == 2
+    assert "MQ-FEED-INBOX-REPLACED" not in cluster.findings()
     assert "new person" in cluster.screen("repair beijing --plan")
-    eventually(orphans, equals=[1])
+    eventually(orphans, equals=[2])
 
     print("No failover of the store opens old mail, also for a name that comes after the fire.")
     beijing.burn()
@@ -335,8 +345,12 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
     eventually(lambda: len(ledger.client(dormant).reads(at=shanghai)), equals=1)
     eventually(lambda: set(ledger.client(idle).reads(at=shanghai)), ledger.client(idle).accepted)
     eventually(lambda: "former owner" in cluster.findings()["MQ-HOME-WAITS"]["text"])
-    shanghai.dovecot.add_user(late)
-    eventually(lambda: "another person's" in cluster.screen(f"home show {late}"))
-    assert not any(ledger.client(user).logs_in(shanghai) for user in (busy, late))
+    assert not ledger.client(busy).logs_in(shanghai)
+    for user in (late, hired):
+        shanghai.dovecot.add_user(user)
+        eventually(lambda: "failover --user" in cluster.screen(f"home show {user}"))
+        assert not ledger.client(user).logs_in(shanghai)
+    cluster.change(f"held release {hired}", confirm=hired)
+    assert eventually(lambda: [ledger.client(hired).reads(at=shanghai)]) == [[]]
     cluster.change(f"failover --user {late} --old-host-is-off burnt", confirm=late)
     eventually(lambda: len(ledger.client(late).reads(at=shanghai)), equals=1)

@@ -332,32 +332,39 @@ def test_status_says_that_public_folders_need_their_user(ordinary, cluster):
 @pytest.mark.seconds(80)
 def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai, cluster, ledger,
                                                         full):
-    """Anna's directory has its new name before the fire. Boris is renamed before his replay."""
+    """Each one has mail without a copy. Anna moves to the domain of the other site.
+
+    Her directory has its new name before the fire. Boris is renamed before his replay.
+    """
+    names = {ANNA: "anna@shanghai.test", BORIS: f"new-{BORIS}"}
     stay = [f"stays{n}@beijing.test" for n in range(3)]
     office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, *stay])
     for site in sites:  # the helpers have noted where the mail is
         eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=6)
+    copy_again = office.gets_uncopied_mail(ANNA)
     anna = office.disables(ANNA)
-    eventually(lambda: beijing.dovecot.home(ANNA).rename(beijing.dovecot.home(f"new-{ANNA}")))
-    office.wait_until(ANNA, "ended")
+    office.wait_until(ANNA, "absent")
+    copy_again()
+    eventually(lambda: beijing.dovecot.home(ANNA).rename(beijing.dovecot.home(names[ANNA])))
+    eventually(lambda: f"for the new name: {ANNA}" in cluster.details())
+    beijing.feed.wait_for_sweeps(2)  # the safe time passes her message
     copy_again = office.gets_uncopied_mail(BORIS)
 
     beijing.burn()
     copy_again()
     boris = office.disables(BORIS)
-    shanghai.dovecot.home(BORIS).rename(shanghai.dovecot.home(f"new-{BORIS}"))
-    eventually(lambda: re.search(f"waits on this host for a replay: {BORIS}", cluster.details()),
-               seconds=120)
+    shanghai.dovecot.home(BORIS).rename(shanghai.dovecot.home(names[BORIS]))
+    eventually(lambda: "2 renamed accounts" in cluster.details(), seconds=120)
     shadows.wait_until_replayed(shanghai)
 
     print("New people get the old names, and then the new names are enabled.")
     for user in (ANNA, BORIS):
         office.wait_until(user, "ended")
-        office.database.change("UPDATE mailbox SET email = ? WHERE email = ?", f"new-{user}", user)
+        office.database.change("UPDATE mailbox SET email = ? WHERE email = ?", names[user], user)
         office.hires(user)
     office.all_is_well(at=shanghai)
     for client in (anna, boris):
-        client.user = f"new-{client.user}"
+        client.user = names[client.user]
         office.enables(client)
     office.all_is_well(at=shanghai)
     assert office.outside.arrivals == []  # no bounce
