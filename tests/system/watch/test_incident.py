@@ -108,7 +108,8 @@ def test_a_fire_from_its_first_second_to_the_signature(sites, beijing, shanghai,
                 (shanghai.dovecot.address, 143), source_address=(shanghai.dovecot.address, 0)))
             session.sendall(f"a LOGIN {routing.PROBE} {PASSWORD}\r\n".encode())
             assert any(line.startswith("a OK") for line in session.makefile())
-        eventually(refusals, equals=["logins"])
+        # The logins of a check do not always overlap. With a name, that would close the incident.
+        eventually(lambda: sorted(refusals(name="")), equals=["logins", "signature"])
     cluster.change("config set copy.delay_max 5s", confirm="copy.delay_max")
     sites.link.cut("mail-shanghai>mail-beijing")
     ledger.client(BO).appends(at=shanghai)
