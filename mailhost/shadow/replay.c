@@ -181,7 +181,7 @@ static struct verdict judge(struct replay *r, struct shadow *x)
         struct spool_user *u = step != REPLAY_SKIP && n->user != NULL
                                    ? spool_user(r->spool, n->user->name, true)
                                    : NULL;
-        if (step == REPLAY_PARK) {
+        if (u != NULL && step == REPLAY_PARK) {
             n->user->account.awaited_ms = now_ms(r);
         }
         if (u != NULL) {

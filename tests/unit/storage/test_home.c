@@ -919,13 +919,16 @@ static enum status claim(struct rig *r, const char *store, Mq__Claim facts)
     return rig_run(r, &c);
 }
 
-static enum status finds(struct rig *r, const char *store, struct uuid inbox)
+static enum status finds(struct rig *r, const char *store, struct uuid inbox, bool is_alone)
 {
+    Mq__Claim facts = MQ__CLAIM__INIT;
     Mq__Account account = MQ__ACCOUNT__INIT;
     RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
     account.inbox = (ProtobufCBinaryData){sizeof(inbox), inbox.bytes};
     c_home_confirm.user = (char *)(uintptr_t) "ada";
     c_home_confirm.store = (char *)(uintptr_t)store;
+    facts.is_alone = is_alone;
+    c_home_confirm.claim = &facts;
     c_home_confirm.word = HOME_FINDS;
     c_home_confirm.account = &account;
     return rig_run(r, &c);
@@ -947,7 +950,7 @@ static void a_new_name_begins_where_its_mail_is(void)
     CHECK_STR_EQ(home(&r), "none");
     CHECK_OK(claim(&r, "home", (Mq__Claim){.has_no_mail = true}));
     CHECK_STR_EQ(home(&r), "copy 1 > copy");
-    CHECK_OK(finds(&r, "copy", (struct uuid){{7}})); /* no account has had that mail */
+    CHECK_OK(finds(&r, "copy", (struct uuid){{7}}, false)); /* no account has had that mail */
     CHECK_STR_EQ(home(&r), "home 2");
     CHECK_EQ(confirm(&r, "copy", 2), STATUS_CONFLICT);
     CHECK_STR_EQ(account(&r), "open, 2 users");
@@ -962,10 +965,10 @@ static void found_mail_is_doubted_only_if_the_home_lacks_it(void)
     Mq__QueryResult *user = mailboxes(&r);
     struct uuid inbox = uuid_of(user->mailboxes[0]->guid.data, user->mailboxes[0]->guid.len);
     mq__query_result__free_unpacked(user, NULL);
-    CHECK_OK(finds(&r, "copy", inbox));
-    CHECK_OK(finds(&r, "home", (struct uuid){{7}}));
+    CHECK_OK(finds(&r, "copy", inbox, false));
+    CHECK_OK(finds(&r, "home", (struct uuid){{7}}, false));
     CHECK_STR_EQ(noted(&r), "uncopied 0");
-    CHECK_OK(finds(&r, "copy", (struct uuid){{7}}));
+    CHECK_OK(finds(&r, "copy", (struct uuid){{7}}, false));
     CHECK_STR_EQ(noted(&r), "inbox, uncopied 0");
     CHECK_STR_EQ(home(&r), "home 1");
     rig_close(&r);
@@ -987,6 +990,21 @@ static void a_new_name_follows_the_users_of_a_lost_store(void)
     CHECK_STR_EQ(home(&r), "none");
     CHECK_OK(claim(&r, "copy", (Mq__Claim){.is_alone = true}));
     CHECK_STR_EQ(home(&r), "copy 1 > copy");
+    CHECK_OK(finds(&r, "copy", (struct uuid){{7}}, true)); /* it then waits in the failover */
+    CHECK_STR_EQ(home(&r), "home 2 > copy");
+    rig_close(&r);
+}
+
+static void the_new_name_of_a_renamed_account_never_begins_empty(void)
+{
+    struct rig r;
+    open_home(&r);
+    speak(&r, "home");
+    CHECK_OK(claim(&r, "home", (Mq__Claim){.has_no_mail = true, .former = FORMER_ELSEWHERE}));
+    CHECK_OK(claim(&r, "home", (Mq__Claim){.former = FORMER_HERE})); /* no visit has looked yet */
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(claim(&r, "home", (Mq__Claim){.has_no_mail = true, .former = FORMER_HERE}));
+    CHECK_STR_EQ(home(&r), "home 1 > home");
     rig_close(&r);
 }
 
@@ -1382,6 +1400,7 @@ CHECK_MAIN
     RUN(a_message_that_is_younger_than_the_last_report_has_no_copy);
     RUN(only_an_order_that_names_the_user_opens_a_former_inbox);
     RUN(a_new_name_begins_where_its_mail_is);
+    RUN(the_new_name_of_a_renamed_account_never_begins_empty);
     RUN(found_mail_is_doubted_only_if_the_home_lacks_it);
     RUN(a_new_name_follows_the_users_of_a_lost_store);
     RUN(no_home_moves_while_the_old_one_may_take_mail);
