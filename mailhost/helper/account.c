@@ -446,7 +446,11 @@ static void find_heir(const struct look *l, struct account_answer *out)
                      account_files_name(&n, l->dovecot->user, n.moved, name))) {
         out->heir = hash_bytes(HASH_START, name, strlen(name));
     }
-    out->renamed = is_taken && out->renamed == RENAMED_UNKNOWN ? RENAMED_OVER : out->renamed;
+    if (is_taken && out->renamed == RENAMED_UNKNOWN) { /* the new name may have had other mail */
+        struct uuid inbox = n.inbox;
+        account_note_read(l->notes, name, &n);
+        out->renamed = uuid_equal(&n.inbox, &inbox) ? RENAMED_OVER : RENAMED_UNKNOWN;
+    }
 }
 
 /* The home was lost after the rename of the directory, so no run names the INBOX. */
