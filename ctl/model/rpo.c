@@ -27,6 +27,18 @@ static uint64_t position_of(const struct mail_sums *r, const struct mail_sum *si
     return !r->whole ? 0 : ms != UINT64_MAX ? ms : site->complete_ms;
 }
 
+static bool has_orphans(const Mq__StatusView *v, const char *site)
+{
+    for (size_t i = 0; i < v->n_feeds; i++) {
+        const Mq__FeedStatus *f = v->feeds[i]->status;
+        if (f != NULL && strcmp(f->site, site) == 0 &&
+            record_feed_problem(f, PROBLEM_ORPHANS) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void site_show(const Mq__StatusView *v, const struct mail_sums *r, const struct mail_sum *x,
                       struct screen *s, json_t *sites)
 {
@@ -48,11 +60,11 @@ static void site_show(const Mq__StatusView *v, const struct mail_sums *r, const 
         screen_line(s, "If %s burned down now: how many messages are only there is not known",
                     site);
     } else {
-        screen_line(s, "If %s burned down now: %s %s (%s) %s only there; the record is %s behind",
-                    site, COUNT_IF_KNOWN(x->sole_messages, old),
-                    x->sole_messages == 1 ? "message" : "messages",
-                    counted ? size_format(x->sole_bytes, size) : "?",
-                    x->sole_messages == 1 ? "is" : "are", behind);
+        screen_line(
+            s, "If %s burned down now: %s %s (%s) %s only there%s; the record is %s behind", site,
+            COUNT_IF_KNOWN(x->sole_messages, old), x->sole_messages == 1 ? "message" : "messages",
+            counted ? size_format(x->sole_bytes, size) : "?", x->sole_messages == 1 ? "is" : "are",
+            has_orphans(v, x->site) ? ", besides the directories of no account" : "", behind);
     }
 }
 

@@ -318,6 +318,7 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
     eventually(orphans, equals=[1, 5])
     eventually(cluster.says_all_mail_is_twice)
     assert "MQ-COPY-ORPHANS" in cluster.screen("status")
+    assert cluster.screen("status -v").count("besides the directories of no account") == 2
 
     print("An account that was disabled comes back. New people get two of the old names.")
     add(sites, dormant, idle)
