@@ -170,8 +170,8 @@ static enum status read_head(struct walk *w, struct log_segment *seg, struct log
     return check_head(l, seg, out_head, e);
 }
 
-/* For a segment with a damaged head: its complete batches name the segment. Without any the file is
- * free. */
+/* For a segment with a damaged head: its complete batches and marks name the segment. Without any
+ * the file is free. */
 static uint32_t number_by_batches(struct walk *w, const struct log_segment *seg)
 {
     uint32_t number = 0;
@@ -181,6 +181,13 @@ static uint32_t number_by_batches(struct walk *w, const struct log_segment *seg)
         if (read_batch(w, seg, at, &b) != NULL && b.segment > number) {
             number = (uint32_t)b.segment;
             w->log->seed = b.seed;
+        }
+        struct log_mark m;
+        const uint8_t *p = view(w, seg, at, LOG_BLOCK_BYTES);
+        if (p != NULL && log_mark_decode(p, LOG_BLOCK_BYTES, &m) == OK && own_seed(w, m.seed) &&
+            m.segment > number) {
+            number = (uint32_t)m.segment;
+            w->log->seed = m.seed;
         }
     }
     return number;

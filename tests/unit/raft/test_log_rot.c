@@ -318,6 +318,20 @@ static void a_damaged_head_of_the_newest_segment_costs_nothing(void)
     free_image(&im);
 }
 
+static void the_mark_names_a_segment_whose_head_and_only_batch_are_damaged(void)
+{
+    struct image im;
+    struct rig r;
+    make_image(&im);
+    CHECK_EQ(im.mark % RIG_SEGMENT, 2 * LOG_BLOCK_BYTES);
+    put_image(&r, &im);
+    flip(&r, &im, im.mark - 2 * LOG_BLOCK_BYTES + 70);
+    flip(&r, &im, im.mark - LOG_BLOCK_BYTES + 200);
+    CHECK(charged_for_good(&r, &im) > 0);
+    rig_deinit(&r);
+    free_image(&im);
+}
+
 static void a_segment_that_is_gone_is_damage(void)
 {
     struct image im;
@@ -416,6 +430,7 @@ CHECK_MAIN
     RUN(with_both_lists_unreadable_later_batches_and_the_mark_tell_who_is_whole);
     RUN(a_later_head_excludes_who_needs_nothing_before_it);
     RUN(a_damaged_head_of_the_newest_segment_costs_nothing);
+    RUN(the_mark_names_a_segment_whose_head_and_only_batch_are_damaged);
     RUN(a_segment_that_is_gone_is_damage);
     RUN(an_install_heals_and_the_next_start_finds_nothing_to_charge);
     RUN(a_charged_replica_that_goes_on_is_not_charged_anew);
