@@ -142,7 +142,19 @@ def a_node_is_healthy_then_killed_then_frozen(cluster, at):
 
 
 def links_are_cut_or_work_one_way(cluster, lab, link, at):
-    cut_the_data_centres_apart(link)
+    def while_beijing_leads(cut):
+        """A node that has just started may not follow yet. The cut then costs Beijing its lead."""
+        def keeps_the_lead():
+            link.heal()
+            at("sh1").waits_until_calm()
+            cut(link)
+            at("bj1 bj2 wit1").reads("status", WARNING, "^ORANGE (ASYMMETRIC|DC_LINK_CUT) ")
+            shards = cluster.ctl("shards --node bj1 --node bj2 --timeout 5s -o json", code=None)
+            return [each["site"] for each in json.loads(shards.stdout)["data"]["shards"]
+                    if each["name"] != "mail-shanghai"] == ["beijing"] * 2
+        eventually(keeps_the_lead)
+
+    while_beijing_leads(cut_the_data_centres_apart)
     at("bj1 bj2 wit1").sees(
         WARNING, "^ORANGE .*no connection between beijing and shanghai since",
         "each site serves the shards that it leads",
@@ -161,7 +173,7 @@ def links_are_cut_or_work_one_way(cluster, lab, link, at):
     # This cut lasts longer than the witness keeps what Shanghai lacks. Then Beijing burns.
     # Shanghai also lacks the incident in the directory. The witness must not cut it with the mail.
     assign(cluster, "anna", "mail-beijing")
-    cut_the_data_centres_apart(link)
+    while_beijing_leads(cut_the_data_centres_apart)
     at("bj1 wit1").sees(WARNING, "^ORANGE .*no connection between")
     at("bj1").reads("incident show", OK, "has been open for")
     run(*load(cluster, "writer", "bj1 bj2"), "--user", "anna", "--fill", 100000, "--value", 200)
@@ -177,9 +189,8 @@ def links_are_cut_or_work_one_way(cluster, lab, link, at):
     cluster.nodes["bj1"].start()  # one of the disks is enough
     at("sh1 sh2").sees(WARNING, "^YELLOW NODE_DOWN .*bj2", "3 of 3 shards have a leader")
     cluster.nodes["bj2"].start()
-    at("sh1").waits_until_calm()
 
-    lose_all_bytes(link, source="bj?", target="sh?")
+    while_beijing_leads(lambda link: lose_all_bytes(link, source="bj?", target="sh?"))
     at("sh1").sees(
         NO_QUORUM, "^ORANGE (ASYMMETRIC|DC_LINK_CUT) .*"
         "(no message from beijing has reached shanghai|no connection between)",

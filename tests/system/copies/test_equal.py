@@ -66,8 +66,16 @@ def test_stores_end_up_equal(sites, beijing, shanghai, cluster, lab, build, full
         time.sleep(lab.random.uniform(0, 3))
     assert [each.wait() for each in clients] == [0, 0]
 
+    def differences():
+        """A feed that was down does not know who has deleted folders, and holds them."""
+        for user in cluster.held_users():
+            held = sites.home_of(user).feed.events("feed.deletions_held")
+            if any(f"user={user} " in line and "why=folders" in line for line in held):
+                cluster.apply_plan(f"held release {user}")
+        return sites.differences(*USERS)
+
     cluster.wait_until_whole()
-    sites.wait_until_equal(*USERS)
+    eventually(differences, equals=[])
     change_attributes(sites)
     for user in USERS:
         eventually(lambda: beijing.dovecot.attributes(user) == shanghai.dovecot.attributes(user))

@@ -17,7 +17,7 @@ ANNA, BO = "anna@beijing.test", "bo@shanghai.test"
 SCRIPT = "<img src=x onerror=hacked=1>"
 EVE = "<svg onload=window.hacked=1>'\"&#?%@beijing.test"
 PAGES = ("overview", "users", "copies", "queues", "nodes", "incidents", "checks")
-PICTURES = Path(os.environ.get("MQ_PICTURES", Path(__file__).parents[3] / "build/test-logs"))
+PICTURES = os.environ.get("MQ_PICTURES")
 
 
 def visit_all(browser, moment, **texts):
@@ -27,8 +27,8 @@ def visit_all(browser, moment, **texts):
             browser.use(size, scheme)
             browser.shows(page, *texts.get(page, ()))
             assert browser.js("document.documentElement.scrollWidth") <= size[0], page
-            if "MQ_PICTURES" in os.environ or page == "overview":
-                browser.photograph(PICTURES / f"console-{moment}-{page}-{width}.png")
+            if PICTURES:
+                browser.photograph(Path(PICTURES) / f"console-{moment}-{page}-{width}.png")
     browser.use(DESK)
     assert browser.errors() == []
 

@@ -1,17 +1,14 @@
 """A fire is one incident with true times. A person closes it, and a drill loses nothing."""
-import contextlib
 import re
-import socket
 import threading
 import time
 
 import pytest
 
-from lib import routing
 from lib.console import start_sites, unix_time
 from lib.dns import NameServer
-from lib.dovecot import PASSWORD
 from lib.front_end import FrontEnd
+from lib.lab import run
 from lib.wait import eventually
 
 ANNA, BO = "anna@beijing.test", "bo@shanghai.test"
@@ -102,14 +99,13 @@ def test_a_fire_from_its_first_second_to_the_signature(sites, beijing, shanghai,
     shanghai.postfix.settings = quick
     shanghai.postfix.kill()
     shanghai.postfix.start()
-    with contextlib.ExitStack() as sessions:  # Dovecot lets in 10 from one address
-        for _ in range(9):
-            session = sessions.enter_context(socket.create_connection(
-                (shanghai.dovecot.address, 143), source_address=(shanghai.dovecot.address, 0)))
-            session.sendall(f"a LOGIN {routing.PROBE} {PASSWORD}\r\n".encode())
-            assert any(line.startswith("a OK") for line in session.makefile())
-        # The logins of a check do not always overlap. With a name, that would close the incident.
-        eventually(lambda: sorted(refusals(name="")), equals=["logins", "signature"])
+    # Dovecot's own limit does not count logins that are under way, so a burst may pass it.
+    address = shanghai.dovecot.address
+    run("nft", "table ip few { chain input { type filter hook input priority 0; "
+        f"ip saddr {address} ip daddr {address} tcp dport 143 ct state new "
+        "ct count over 4 reject with tcp reset; }; }")
+    eventually(lambda: sorted(refusals(name="")), equals=["logins", "signature"])
+    run("nft", "delete table ip few")
     cluster.change("config set copy.delay_max 5s", confirm="copy.delay_max")
     sites.link.cut("mail-shanghai>mail-beijing")
     ledger.client(BO).appends(at=shanghai)
