@@ -31,7 +31,7 @@ from xdist.scheduler import LoadScheduling
 TOP = Path(__file__).resolve().parents[2]
 LOGS = TOP / "build/test-logs"
 TURNS = 5  # an odd number, so that each turn has both versions of Dovecot
-IDLE_SHARE_MIN, START_WAIT_SECONDS_MAX = 0.15, 180
+IDLE_SHARE_MIN, START_WAIT_SECONDS_MAX = 0.15, 600
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 
@@ -91,7 +91,8 @@ def pytest_collection_modifyitems(config, items):
     items[:] = [item for item in items if not is_left_out(item, named_files, places)]
     for item in items:
         # The limit only ends a test that hangs. A busy machine makes a good test much slower.
-        item.add_marker(pytest.mark.timeout(min(10800, 600 + 6 * usual_seconds(item))))
+        limit = START_WAIT_SECONDS_MAX + 420 + 6 * usual_seconds(item)
+        item.add_marker(pytest.mark.timeout(min(10800, limit)))
         if item.get_closest_marker("root") and os.geteuid() != 0:
             item.add_marker(pytest.mark.skip(reason="needs root"))
 
@@ -126,17 +127,18 @@ def idle_share(seconds):
 
 
 @pytest.hookimpl(tryfirst=True)
-def pytest_runtest_setup():
+def pytest_runtest_setup(item):
     """Most tests wait for timers, so a fast machine can run many. A slow one would miss leases.
 
     The first two workers for each processor always work. Each other one starts a test only while
-    the processors have time left.
+    the processors have time left. A lab is quiet at first, so a long test watches them longer.
     """
     if int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:]) >= 2 * len(os.sched_getaffinity(0)):
         with (LOGS / "start.lock").open("w") as lock:
             deadline = time.monotonic() + START_WAIT_SECONDS_MAX
             fcntl.flock(lock, fcntl.LOCK_EX)
-            while time.monotonic() < deadline and idle_share(1) < IDLE_SHARE_MIN:
+            seconds = max(1, usual_seconds(item) // 15 - 3)
+            while time.monotonic() < deadline and idle_share(seconds) < IDLE_SHARE_MIN:
                 pass
 
 
