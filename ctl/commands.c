@@ -472,11 +472,11 @@ const struct command commands[] = {
      .run = run_user_assign},
     {.words = "user remove",
      .summary = "remove a user from the record",
-     .text = "Use this when a user was assigned to the wrong shard, or by a mistyped name. The "
-             "mailboxes and dictionary entries of the user go out of the record; the mail itself "
-             "is not touched. If a mail host still has the user, it reports the user again, as a "
-             "new one. The home does not move. If it was moved before, clusterctl status -v asks "
-             "you to confirm it.\n\n"
+     .text = "Use this for a mistyped name, or for an account that has ended. The mailboxes and "
+             "dictionary entries of the user go out of the record; the mail itself is not touched. "
+             "If a mail host still has the user or the mail, it reports the user again, as a new "
+             "one. The home does not move. If it was moved before, clusterctl status -v asks you "
+             "to confirm it.\n\n"
              "A user whose mail was deleted everywhere is removed without this command, after 30 "
              "days. USER may be a pattern, as for user list. With - the command reads names from "
              "standard input, one on each line.",
@@ -501,9 +501,9 @@ const struct command commands[] = {
      .run = run_user_move},
     {.words = "user rename",
      .summary = "give the record of a user to another name",
-     .text = "Use this when you rename a user in the user database of your mail servers. Do it "
-             "before the mail servers know the new name: otherwise they report the new name as a "
-             "new user, and the command is refused.",
+     .text = "The feeds follow a renamed account without this command. You need it only to keep "
+             "the user's dictionary entries. Give it right before the mail servers know the new "
+             "name: afterwards they report that name as a new user, and the command is refused.",
      .args = "USER NAME",
      .marks = LEADER,
      .examples = {{"user rename anna anna.li", "anna is called anna.li now"}},

@@ -4,21 +4,21 @@
 
 #include "base/clock.h"
 #include "base/log_line.h"
-#include "base/text.h"
 #include "mailhost/cluster/user_record.h"
 #include "mailhost/helper/orphans.h"
 
 /* ---- decisions ---- */
 
 /* After its end is recorded, an account looks absent. The copy learns of an end only from the
- * record, so the home tells an end also if the record has forgotten the user. */
+ * record. So if that has forgotten the user, the home tells an end, and also an account that can
+ * still end: without a row it would follow no failover. */
 bool accounts_must_tell(const struct accounts_facts *f)
 {
     if (!f->at_home || !f->looked || f->unsettled || f->unasked) {
         return false;
     }
     if (f->found == ACCOUNT_ENDED || f->forgotten) {
-        return f->found == ACCOUNT_ENDED;
+        return f->found == ACCOUNT_ENDED || (f->found == ACCOUNT_ABSENT && f->has_mail);
     }
     return f->has_news || (f->found == ACCOUNT_OPEN ? f->recorded != ACCOUNT_OPEN || f->wakes
                                                     : f->recorded == ACCOUNT_OPEN);
@@ -31,11 +31,17 @@ bool accounts_must_ask(const struct accounts_facts *f)
            (f->recorded == ACCOUNT_OPEN || f->at_home || f->takes_over);
 }
 
+/* The watch has no row of a removed user, and no visit notices that while the name is missing. */
+bool accounts_must_reread(const struct accounts_facts *f)
+{
+    return !f->forgotten && f->recorded != ACCOUNT_OPEN && (f->at_home ? f->has_mail : !f->missing);
+}
+
 enum accounts_work accounts_plan(const struct accounts_facts *f)
 {
     bool was_missing = f->looked && f->found != ACCOUNT_OPEN;
     if (f->forgotten) {
-        return f->at_home && f->missing && (!was_missing || f->has_mail || accounts_must_tell(f))
+        return f->at_home && f->missing && (!was_missing || accounts_must_tell(f))
                    ? ACCOUNTS_LOOK_AT_FILES
                    : ACCOUNTS_NOTHING;
     }
@@ -73,8 +79,7 @@ static bool has_news(const struct accounts *a, const struct home_user *u)
 {
     const struct account_answer *found = &u->account.found;
     struct uuid former = former_inbox(a, u);
-    if (found->renamed == (u->account.renamed ? RENAMED_OVER : RENAMED_WAITS) ||
-        (found->renamed != RENAMED_UNKNOWN && found->heir != u->account.heir)) {
+    if (memcmp(&found->renames, &u->account.renames, sizeof(found->renames)) != 0) {
         return true;
     }
     if (found->state == ACCOUNT_OPEN) { /* an operator may have opened a closed user elsewhere */
@@ -104,8 +109,8 @@ static struct accounts_facts facts_of(const struct accounts *a, const struct hom
         .unsettled = !homes_settled(u, u->account.ended_ms),
         .wakes = u->home.unraised && !u->home.closed && !list_linked(&u->leave),
         .forgotten = u->homeless || u->read_ms == 0,
-        .has_mail = !uuid_zero(&u->account.found.inbox),
-        .renamed = u->account.renamed,
+        .has_mail = !uuid_zero(&u->account.found.inbox) || renames_wait(&u->account.found.renames),
+        .renamed = renames_wait(&u->account.renames),
         .was_renamed = u->account.was_renamed,
         .has_news = has_news(a, u),
         .unasked = u->account.found.unasked != 0,
@@ -158,13 +163,17 @@ static void tell(struct accounts *a, struct home_user *u, enum home_word word)
     Mq__Claim claim = MQ__CLAIM__INIT;
     const struct account_answer *found = &u->account.found;
     struct accounts_tell *t = free_tell(a);
-    struct uuid former = word == HOME_FINDS ? found->inbox : former_inbox(a, u);
     bool has_ended = found->state == ACCOUNT_ABSENT && u->account.recorded == ACCOUNT_ENDED;
     account.state = has_ended ? ACCOUNT_ENDED : found->state;
-    account.renamed = found->renamed;
-    account.heir = found->heir;
+    struct uuid inbox =
+        word == HOME_FINDS || account.state == ACCOUNT_ABSENT ? found->inbox : former_inbox(a, u);
+    uint8_t renames[RENAMES_BYTES_MAX];
+    account.renames = (ProtobufCBinaryData){renames_encode(&found->renames, renames), renames};
     account.ended_ms = found->state == ACCOUNT_ENDED ? found->absent_ms : found->ended_ms;
-    account.inbox = (ProtobufCBinaryData){uuid_zero(&former) ? 0 : sizeof(former), former.bytes};
+    struct uuid successor = found->successor;
+    account.successor = (ProtobufCBinaryData){sizeof(successor), successor.bytes};
+    account.unsure = found->unsure != 0;
+    account.inbox = (ProtobufCBinaryData){uuid_zero(&inbox) ? 0 : sizeof(inbox), inbox.bytes};
     /* The feed's own time is exact. A report of the record may have missed a message. */
     account.written_ms =
         found->written_ms != 0 && a->question.reported_ms != 0 ? UINT64_MAX : found->written_ms;
@@ -173,7 +182,7 @@ static void tell(struct accounts *a, struct home_user *u, enum home_word word)
     m.word = word;
     m.account = &account;
     claim.is_alone = problem_find(a->homes->problems, PROBLEM_COPY_FEED, "") != NULL;
-    m.claim = word == HOME_FINDS ? &claim : NULL;
+    m.claim = word != HOME_TELLS ? &claim : NULL;
     *t = (struct accounts_tell){{.done = on_told, .arg = a}, u, word == HOME_FINDS};
     (void)user_record_confirm(&t->call, a->homes->uplink, &m);
 }
@@ -191,22 +200,25 @@ static void on_searched(struct accounts *a, struct buffer *names)
             one = n++ == 0 ? name : one;
         }
     }
+    bool is_whole = name != NULL && strcmp(name, ORPHANS_END) == 0;
+    a->has_searched |= n > 0 || is_whole;
     if (n > 0) {
         problem_raise(a->homes->problems, PROBLEM_ORPHANS, "", clock_wall_ms(&clock_system),
                       &(struct problem_facts){.names = {one, one}, .numbers = {n}});
-    } else if (name != NULL && strcmp(name, ORPHANS_END) == 0) {
+    } else if (is_whole) {
         problem_clear(a->homes->problems, PROBLEM_ORPHANS, "");
         a->search_ms = uv_now(a->homes->loop) + ACCOUNTS_AGAIN_MS;
     }
 }
 
-/* Each sweep searches, until a whole list has no orphan. Each order needs the name of a user. */
-static void search(struct accounts *a, struct home_user *any)
+/* Each sweep searches, until a whole list has no orphan. */
+static void search(struct accounts *a)
 {
-    if (a->copies && a->searched != *a->sweep && uv_now(a->homes->loop) >= a->search_ms &&
-        dsync_start(&a->helper, DSYNC_ORPHANS, any->name, NULL, NULL) == OK) {
+    if (a->copies && a->any != NULL && a->searched != *a->sweep &&
+        uv_now(a->homes->loop) >= a->search_ms &&
+        dsync_start(&a->helper, DSYNC_ORPHANS, a->any->name, NULL, NULL) == OK) {
         a->searched = *a->sweep;
-        a->user = any;
+        a->user = a->any;
     }
 }
 
@@ -227,7 +239,8 @@ static void on_looked(struct dsync *d)
         return;
     }
     if (d->end != DSYNC_OK || d->state.size != sizeof(answer)) {
-        if (a->is_on && (u->account.ended_ms != 0 || u->account.recorded != ACCOUNT_OPEN)) {
+        if (a->is_on && (u->account.ended_ms != 0 || u->account.recorded != ACCOUNT_OPEN ||
+                         !uuid_zero(&a->question.inbox))) {
             log_warn("event=account.look_failed user=%s why=\"%s\"", u->name, d->why);
         }
         return;
@@ -237,11 +250,15 @@ static void on_looked(struct dsync *d)
         u->account.found_ms = uv_now(d->loop);
     }
     a->recounts |= u->account.looked_ms == 0 || !uuid_equal(&u->account.found.inbox, &answer.inbox);
+    if (!a->has_searched && !uuid_equal(&u->account.found.inbox, &answer.inbox)) {
+        a->searched = 0; /* the new note shows where to search */
+    }
     u->account.found = answer;
     u->account.settled_ms = a->question.ended_ms;
     u->account.visited = a->inbox;
     u->account.was_replaced = a->question.replaced;
-    u->account.was_renamed = a->question.renamed == RENAMED_WAITS;
+    u->account.was_renamed = renames_wait(&a->question.renames);
+    u->account.was_sought |= uuid_equal(&a->question.inbox, &u->account.sought);
     u->account.looked_ms = uv_now(d->loop);
     u->account.asked &= answer.unasked != 0;
     struct accounts_facts f = facts_of(a, u);
@@ -250,6 +267,9 @@ static void on_looked(struct dsync *d)
     } else if (a->is_on && accounts_must_tell(&f) &&
                (f.found == ACCOUNT_OPEN || !a->world->nobody_listed)) {
         tell(a, u, f.forgotten ? HOME_BEGINS : HOME_TELLS);
+        if (f.forgotten && f.found == ACCOUNT_ABSENT && u->home.generation > 1) {
+            homes_forgotten(a->homes, u->name); /* the record may not give a moved user this home */
+        }
     }
     accounts_tick(a);
 }
@@ -257,12 +277,13 @@ static void on_looked(struct dsync *d)
 /* Only while its home is lost does an administrator remove the mail of an account at the copy. */
 static bool home_lives(const struct accounts *a, const struct home_user *u)
 {
-    if (list_linked(&u->move)) {
-        return !u->fails_over;
+    if (problem_find(a->homes->problems, PROBLEM_COPY_FEED, "") != NULL) {
+        return false;
     }
-    return u->account.found.state == ACCOUNT_ENDED &&
-           uv_now(a->homes->loop) >= u->account.found_ms + ACCOUNTS_COPY_MS &&
-           problem_find(a->homes->problems, PROBLEM_COPY_FEED, "") == NULL;
+    return list_linked(&u->move)
+               ? !u->fails_over
+               : u->account.found.state == ACCOUNT_ENDED &&
+                     uv_now(a->homes->loop) >= u->account.found_ms + ACCOUNTS_COPY_MS;
 }
 
 /* All messages of the user up to this time of the wall clock are in the record. 0: not known. */
@@ -284,31 +305,37 @@ static void look(struct accounts *a, struct home_user *u)
                                  .reported_ms = f.recorded == ACCOUNT_OPEN && !f.forgotten
                                                     ? reported_ms(a, listed)
                                                     : UINT64_MAX,
+                                 .renames = u->account.renames,
+                                 .successor = u->account.successor,
                                  .at_home = f.at_home,
-                                 .renamed = f.forgotten ? RENAMED_UNKNOWN
-                                            : f.renamed ? RENAMED_WAITS
-                                                        : RENAMED_OVER,
+                                 .forgotten = f.forgotten,
                                  .replaced = !f.missing && listed->inbox_replaced,
                                  .home_lives = !f.at_home && home_lives(a, u),
                                  .only_files = work == ACCOUNTS_LOOK_AT_FILES,
                                  .asked = f.asked && !f.forgotten};
     bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes || f.unasked;
-    const struct home_user *former = u->home.unraised ? homes_find_former(a->homes, u->name) : NULL;
-    if ((f.unsettled && !f.at_home && !a->is_clear(a, u->name)) ||
-        (former != NULL && !homes_settled(former, former->account.ended_ms))) {
+    if (f.unsettled && !f.at_home && !a->is_clear(a, u->name)) {
         list_push_back(&a->later, &u->account.due);
         return;
     }
-    text_format(q.former, sizeof(q.former), "%s", former != NULL ? former->name : "");
+    if (accounts_must_reread(&f) || (u->read_ms == 0 && !u->homeless)) {
+        homes_ask(a->homes, u->name);
+    }
+    if (list_linked(&u->move) && !u->account.was_sought && !uuid_zero(&u->account.sought)) {
+        q.inbox = u->account.sought;
+    } else if (u->home.unraised || list_linked(&u->move)) {
+        q.has_left = homes_find_former(a->homes, u->name, &q.inbox) != NULL;
+        q.inbox = q.has_left || u->account.doubted ? q.inbox : u->account.inbox;
+    }
+    q.inbox = uuid_zero(&q.inbox) && !u->account.doubted ? u->account.successor : q.inbox;
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {
         a->user = u;
         a->question = q;
         a->inbox = f.missing ? (struct uuid){0} : feed_user_inbox(listed);
         u->account.is_doubted = false;
-    } else {
-        search(a, u);
     }
+    a->any = u;
 }
 
 /* ---- accounts without a whole copy ---- */
@@ -335,7 +362,7 @@ static enum gap gap_of(const struct accounts *a, const struct home_user *u)
           strcmp(u->home.store, c->copies[COPY_THIRD].store) == 0)) {
         return GAP_NONE;
     }
-    if (at_home && u->account.renamed && u->account.uncopied != UNCOPIED_NONE &&
+    if (at_home && renames_wait(&u->account.renames) && u->account.uncopied != UNCOPIED_NONE &&
         u->account.recorded != ACCOUNT_ABSENT) {
         return GAP_RENAMED;
     }
@@ -414,6 +441,9 @@ void accounts_tick(struct accounts *a)
             look(a, u);
         }
     }
+    if (a->is_on && a->user == NULL && list_empty(&a->due)) {
+        search(a);
+    }
 }
 
 void accounts_touch(struct accounts *a, struct home_user *u)
@@ -433,6 +463,20 @@ void accounts_doubt(struct accounts *a, struct home_user *u)
 {
     u->account.is_doubted = true;
     accounts_touch(a, u);
+}
+
+bool accounts_know_owner(const struct accounts *a, const struct home_user *u)
+{
+    struct accounts_facts f = facts_of(a, u);
+    return !a->is_on || !(u->account.is_doubted || a->user == u || u->account.doubted ||
+                          f.unsettled || f.found == ACCOUNT_ENDED || accounts_must_tell(&f));
+}
+
+bool accounts_seek(struct accounts *a, struct home_user *u, struct uuid inbox)
+{
+    u->account.was_sought &= uuid_equal(&u->account.sought, &inbox);
+    u->account.sought = inbox;
+    return a->is_on && !u->account.was_sought;
 }
 
 static void add_user(void *arg, struct home_user *u)

@@ -46,6 +46,8 @@ struct accounts {
     const struct home_user *named; /* in the problem; NULL: there is none */
     bool recounts;                 /* the problem may be out of date */
     uint64_t count_ms;             /* it is not renewed before then */
+    struct home_user *any;         /* each order to the helper needs the name of a user */
+    bool has_searched;             /* a search has shown whether there are orphans */
     uint32_t searched;             /* the sweep of the last search for orphans */
     uint64_t search_ms;            /* the next one is not before then */
     struct accounts_tell tells[ACCOUNTS_TELLS];
@@ -56,6 +58,11 @@ void accounts_start(struct accounts *a);
 void accounts_touch(struct accounts *a, struct home_user *u);
 /* As accounts_touch(), but the user gets a look in any case. */
 void accounts_doubt(struct accounts *a, struct home_user *u);
+/* The user moves here, and this store lacks the home's INBOX. It may have that under a former name
+ * of the account. Returns true until a look has searched there; accounts_doubt() brings one. */
+bool accounts_seek(struct accounts *a, struct home_user *u, struct uuid inbox);
+/* False while the name may have another owner than the record says. */
+bool accounts_know_owner(const struct accounts *a, const struct home_user *u);
 void accounts_swept(struct accounts *a);
 /* To be called often. */
 void accounts_tick(struct accounts *a);
@@ -70,8 +77,8 @@ struct accounts_facts {
     bool unsettled; /* an account of this name has ended, and this store may still have its mail */
     bool wakes;     /* the user waits for a raise, and has no order */
     bool forgotten; /* the record has no home of the user, as after `clusterctl user remove` */
-    bool has_mail;  /* at the last look */
-    bool renamed;   /* the record says that the directory of the ended account still exists */
+    bool has_mail;  /* at the last look; perhaps in a directory that waits for its new name */
+    bool renamed;   /* the record says that a renamed directory waits for its new name */
     bool was_renamed; /* it said so at the last look */
     bool has_news;    /* the record lacks something else that the last look has found */
     bool unasked;     /* this store has found old mail under the name (struct account_answer) */
@@ -86,6 +93,7 @@ enum accounts_work { ACCOUNTS_NOTHING, ACCOUNTS_LOOK_AT_FILES, ACCOUNTS_LOOK };
 enum accounts_work accounts_plan(const struct accounts_facts *f);
 bool accounts_must_tell(const struct accounts_facts *f);
 bool accounts_must_ask(const struct accounts_facts *f);
+bool accounts_must_reread(const struct accounts_facts *f);
 /* The next Home.inbox of an open account. recorded: the present one. */
 struct uuid accounts_former_inbox(const struct uuid *recorded, const struct account_answer *found);
 

@@ -709,6 +709,9 @@ static void on_event(struct uplink *u, const Mq__Event *event)
         probes_burst(&f->probes, event->touch->burst);
     } else {
         feed_take_hint(f, event->touch->user, event->touch->removed ? HINT_REMOVED : HINT_TOUCH);
+        if (event->touch->removed) {
+            homes_removed(&f->homes, event->touch->user);
+        }
     }
 }
 

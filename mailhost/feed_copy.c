@@ -131,7 +131,9 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     }
     struct home_user *known = homes_find(&f->homes, u->name);
     if (known != NULL && f->accounts.is_on) {
-        accounts_touch(&f->accounts, known);
+        /* The next visit may accept the INBOX before the look has begun. */
+        bool is_new = v->inbox_held && !known->account.was_replaced;
+        (is_new ? accounts_doubt : accounts_touch)(&f->accounts, known);
     }
     handover_visited(&f->handover, u, v);
     takeover_visited(&f->takeover, u->name);
@@ -399,7 +401,12 @@ static enum mail_end admit(struct gate *g, const char *from, const Mq__MailBegin
         uv_now(f->loop) < since_ms + GATE_ADMIT_MS_MAX / 2) {
         return MAIL_END_AGAIN;
     }
-    const struct home_user *known = homes_find(&f->homes, m->user);
+    struct home_user *known = homes_find(&f->homes, m->user);
+    if (m->repair != NULL && m->repair->kind != REPAIR_NONE && known != NULL &&
+        f->level >= FEATURE_LEVEL_ACCOUNTS && !homes_checked(known)) {
+        accounts_doubt(&f->accounts, known); /* the mail here may be a former owner's */
+        return MAIL_END_AGAIN;
+    }
     *out_changed_ms = known != NULL ? known->home.changed_ms : 0;
     return homes_admit(&f->homes, m->user, from, since_ms);
 }
@@ -759,6 +766,7 @@ void feed_copy_start(struct feed *f)
     f->status.kept_total = &f->gate.kept_total;
     f->status.routes = &f->routes;
     f->status.lease = &f->lease;
+    f->status.accounts = &f->accounts;
     f->status.settings = on_settings;
     f->status.settings_version = f->homes.partner_version;
     follow_partner(f, f->homes.partner);

@@ -27,7 +27,8 @@ static bool takes_mail(struct replay *r, const struct home_user *u, bool restore
 {
     struct feed *f = container_of(r, struct shadows, replay)->arg;
     return !u->home.closed && routes_in_force(&f->routes, u) &&
-           (!restored || is_whole(roster_find(&f->roster, u->name)));
+           (!restored ||
+            (is_whole(roster_find(&f->roster, u->name)) && accounts_know_owner(&f->accounts, u)));
 }
 
 /* The other store must not lend what is about to be replayed, or has arrived by a replay. */

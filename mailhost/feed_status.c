@@ -131,6 +131,7 @@ static enum status submit(struct feed_status *s, struct call *call, bool last)
     m.mode = s->routes != NULL ? s->routes->homes->mode : MODE_UNKNOWN;
     m.can_fence = s->lease != NULL && lease_can_fence(s->lease);
     m.can_route = s->routes != NULL && routes_ready(s->routes);
+    m.seeks_orphans = s->accounts != NULL && s->accounts->copies && !s->accounts->has_searched;
     m.inboxes_replaced = n.inboxes_replaced;
     fill_host(s, &host, &m);
     fill_problems(w->problems, &box, &m);

@@ -4,6 +4,7 @@
 #ifndef MQ_MAILHOST_FEED_STATUS_H
 #define MQ_MAILHOST_FEED_STATUS_H
 
+#include "mailhost/accounts.h"
 #include "mailhost/facts.h"
 #include "mailhost/lease/lease.h"
 #include "mailhost/mailbox/visit.h"
@@ -27,6 +28,7 @@ struct feed_status {
     const uint64_t *kept_total;
     const struct routes *routes;
     const struct lease *lease;
+    const struct accounts *accounts;
     struct shadows *shadows;                              /* NULL: there are none */
     void (*settings)(void *arg, const Mq__FeedAnswer *a); /* arg is that of the world */
     void (*revoked)(void *arg, const Mq__FeedAnswer *a);

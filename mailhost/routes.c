@@ -430,6 +430,18 @@ static bool has_mail(const struct feed_user *u)
     return u->mailboxes_n > 0 || u->listed != 0;
 }
 
+static bool is_alone(const struct routes *r)
+{
+    return r->has_claims && problem_find(r->problems, PROBLEM_COPY_FEED, "") != NULL;
+}
+
+/* The line of this name points to a silent partner, and no failover moves a name without a row. */
+static bool is_left_behind(const struct routes *r, const struct home_user *known)
+{
+    return known->homeless && !known->home.closed && is_alone(r) &&
+           strcmp(known->home.store, r->config->copies[COPY_PARTNER].store) == 0;
+}
+
 /* The next position of this store goes to the user's shard, which then knows the store. */
 static void on_claimed(struct call *c)
 {
@@ -452,9 +464,9 @@ static void search_home(struct routes *r, struct feed_user *u)
     }
     struct routes_claim *claim = &r->claims[r->searches++];
     uint64_t waited_ms = uv_now(r->loop) - u->unrouted_ms;
-    facts.is_alone = r->has_claims && problem_find(r->problems, PROBLEM_COPY_FEED, "") != NULL;
+    facts.is_alone = is_alone(r);
     facts.has_no_mail = !has_mail(u) && u->clean_ms != 0 && u->pending_since_ms == 0;
-    const struct home_user *former = homes_find_former(r->homes, u->name);
+    const struct home_user *former = homes_find_former(r->homes, u->name, &(struct uuid){0});
     if (former != NULL) {
         facts.former =
             strcmp(former->home.store, r->config->store) == 0 ? FORMER_HERE : FORMER_ELSEWHERE;
@@ -462,8 +474,9 @@ static void search_home(struct routes *r, struct feed_user *u)
     if (waited_ms < ROUTES_CLAIM_MS && !facts.is_alone) {
         facts.named_ms = clock_wall_ms(&clock_system) - waited_ms;
     }
+    const struct home_user *known = homes_find(r->homes, u->name);
     if (r->mode != MODE_MANUAL || (has_mail(u) && !facts.is_alone) ||
-        homes_find(r->homes, u->name) != NULL) {
+        (known != NULL && !(is_left_behind(r, known) && facts.has_no_mail))) {
         homes_ask(r->homes, u->name);
     } else if (!claim->call.waits) {
         m.user = u->name;
@@ -491,17 +504,20 @@ static void count_unrouted(void *arg, struct feed_user *u)
         return;
     }
     const struct home_user *known = homes_find(r->homes, u->name);
-    if (known != NULL && (known->read_ms == 0 || known->home.closed)) {
+    bool is_cut_off = known != NULL && (known->home.closed || is_left_behind(r, known));
+    if (is_cut_off || (known != NULL && known->read_ms == 0)) {
         search_home(r, u); /* the watch has no row of a first home that copies elsewhere */
     }
-    bool closed = known != NULL && known->home.closed && known->homeless && is_routing(r);
+    bool closed = is_cut_off && known->homeless && is_routing(r);
     if (!closed && map_takes_user(r->config, u->name) &&
         (known != NULL ? feed_config_route(r->config, known->home.store) != NULL
                        : !has_mail(u) && r->mode != MODE_MANUAL)) {
         u->unrouted_ms = 0;
         return;
     }
-    u->unrouted_ms = u->unrouted_ms != 0 ? u->unrouted_ms : uv_now(r->loop);
+    if (u->unrouted_ms == 0) { /* a search for a user with a line pauses for a whole round */
+        u->unrouted_ms = u->search_ms = uv_now(r->loop);
+    }
     n->name = uv_now(r->loop) >= u->unrouted_ms + ROUTES_NEW_MS ? u->name : n->name;
     n->closed += closed;
     r->unrouted += !closed;

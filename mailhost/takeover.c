@@ -160,10 +160,13 @@ static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
     return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
 }
 
-/* The home has had no such INBOX, although it is too old to have missed a report. */
+/* The home has had no such INBOX, although it is too old to have missed a report. An end has
+ * removed the home's report of its successor. */
 static bool is_of_former_owner(const struct takeover_user *u, const Mq__Mailbox *m)
 {
+    struct uuid guid = uuid_of(m->guid.data, m->guid.len);
     return u->user->automatic && strcmp(m->name, "INBOX") == 0 &&
+           !uuid_equal(&guid, &u->user->account.successor) &&
            user_record_store(m, u->user->home.store) == NULL &&
            m->uidvalidity * UINT64_C(1000) < u->takeover->homes->place.lag_before_ms;
 }
@@ -189,8 +192,11 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         note_uidvalidity(u, m->uidvalidity);
         u->facts.recorded++;
         u->facts.behind |= is_behind(u, m, here);
-        u->facts.unchecked &=
-            b == NULL || home == NULL || home == here || strcmp(m->name, "INBOX") != 0;
+        if (home != NULL && home != here && strcmp(m->name, "INBOX") == 0) {
+            u->facts.unchecked &= b == NULL;
+            u->facts.unsought = b == NULL && accounts_seek(u->takeover->accounts, u->user,
+                                                           uuid_of(m->guid.data, m->guid.len));
+        }
         u->facts.foreign_inbox |= b != NULL && is_of_former_owner(u, m);
         u->facts.foreign_mail |= b != NULL && home == NULL && here != NULL && here->messages > 0;
         u->facts.reported += here != NULL;
@@ -203,6 +209,8 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
             }
         }
     }
+    /* The account may have ended since the takeover began, and its copy must go first. */
+    u->facts.unsought |= result->home != NULL && !homes_settled(u->user, result->home->ended_ms);
     return true;
 }
 
@@ -513,8 +521,10 @@ static bool has_noted_loss(struct takeover_user *u)
     const struct store_times *times = &t->homes->times[TIMES_PARTNER];
     u->complete_ms = times->complete_ms;
     u->lacks = false;
+    uint64_t known = u->user->home.generation; /* after `user remove` the record counts anew */
     return t->shadows == NULL || !u->user->fails_over ||
-           shadows_lose(t->shadows, u->user->name, times->safe_ms, u->generation);
+           shadows_lose(t->shadows, u->user->name, times->safe_ms,
+                        u->generation > known ? u->generation : known + 1);
 }
 
 void takeover_tick(struct takeover *t)

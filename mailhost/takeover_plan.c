@@ -30,7 +30,8 @@ enum takeover_step takeover_plan(const struct takeover_facts *f)
                                      : TAKEOVER_CONFIRMS;
         case TAKEOVER_ASKS:
         case TAKEOVER_RAISES:
-            return lacks_copy(f)               ? TAKEOVER_NO_COPY
+            return f->unsought                 ? TAKEOVER_UNCHECKED
+                   : lacks_copy(f)             ? TAKEOVER_NO_COPY
                    : may_be_of_former_owner(f) ? TAKEOVER_FORMER
                    : f->unchecked              ? TAKEOVER_UNCHECKED
                    : f->behind                 ? TAKEOVER_BEHIND

@@ -55,6 +55,7 @@ struct takeover_facts {
     bool foreign_inbox,
         foreign_mail; /* this store has an old INBOX, and mail, that the home lacks */
     bool unchecked;   /* neither the home nor a look has shown that the mail here is the user's */
+    bool unsought;    /* the home's INBOX may lie here under a former name of the account */
     bool withdrawn;   /* the record has another order by now, or the feed stops */
     uint32_t listed, raised; /* mailboxes of this store */
     /* Mailboxes of the record: all, those that this store has reported, and those of them that it

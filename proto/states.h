@@ -110,13 +110,6 @@ enum account_state {
 /* Dovecot cannot copy an absent account. This says where it has mail that no other site has. */
 enum uncopied { UNCOPIED_NONE, UNCOPIED_AT_HOME, UNCOPIED_ELSEWHERE };
 
-/* What a store knows of a directory that was only renamed when its account ended. */
-enum renamed {
-    RENAMED_UNKNOWN,
-    RENAMED_WAITS,
-    RENAMED_OVER /* it has gone, or has its new name */
-};
-
 /* Where the home of the account is whose renamed directory has a new name. */
 enum former_home { FORMER_NONE, FORMER_HERE, FORMER_ELSEWHERE };
 

@@ -297,8 +297,9 @@ static const struct problem_row {
      "create the user there. Both sites need the same user database, and the user lists of both "
      "feeds must spell the name alike"},
     {PROBLEM_COPY, CAUSE_OF_COPY(MAIL_END_UNSURE),
-     "the mail of this user is not copied to store %n, because no node answers the feed there",
-     "check the connection from that mail host to the nodes: clusterctl feed list"},
+     "the mail of this user is not copied to store %n, because the feed there cannot check it now",
+     "check that this feed reaches a node: clusterctl feed list. If it does, its log names an "
+     "account that it cannot open"},
     {PROBLEM_COPY, CAUSE_OF_COPY(MAIL_END_DIVERGED),
      "store %n has mail of this user that the home never had. New mail is still copied",
      "clusterctl repair %n --plan brings it home. If more comes, find out who delivers "
@@ -406,7 +407,8 @@ static const struct problem_row {
      "logins cannot be passed on to the host of store %n, which offers no STARTTLS at port 143: %n",
      "open the ports 143, 110, 587 and 4190 between the mail hosts, also if clients use others"},
     {PROBLEM_UNROUTED, CAUSE_NONE,
-     "%u {user has|users have} no line in the map, and so no mail in the mode manual{:|; one is} "
+     "%u {user has|users have} no line in the map, and so no mail while the hosts route{:|; one "
+     "is} "
      "%n",
      "clusterctl home show %n says whether the user has a home. A name may have only letters, "
      "digits and . - _ @ +"},
@@ -576,6 +578,11 @@ static const struct problem_row {
     {PROBLEM_REPLAY, CAUSE_REFUSED,
      "%u {message waits|messages wait} for the replay. That of %n has failed: %n",
      "check that Postfix runs on that host, and " CONFIGURE ". The feed tries again"},
+    {PROBLEM_REPLAY, CAUSE_FORMER,
+     "%u delivered {message is|messages are} on hold, because the recipient's account has "
+     "ended since",
+     "if the lost host will return with its disk, wait for the originals. Else see on that host "
+     "whose mail it is: postcat -q %n. MQ-SHADOW-REPLAY in messages.md has the next steps"},
     {PROBLEM_PARTNER_QUEUE, CAUSE_NONE,
      "%u accepted {message waits|messages wait} in the queue at store %n, whose host is silent",
      "if that host is off and stays away, let this one deliver the mail: clusterctl queue takeover "

@@ -26,7 +26,8 @@
  *            open user it keeps an INBOX that the home has lost. A new person may have the name
  *            then, so only a repair or a failover that names this user opens that mail
  *   find     a store has an INBOX that lay under the name before its feed knew the name. If the
- *            home lacks it, it may be a former owner's, and the row keeps it in the same way
+ *            home lacks it, it may be a former owner's, and the row keeps it in the same way.
+ *            That ends a repair
  *   end      a home that is forgotten as a store is no home any more; then the next report of a
  *            store at the user's site begins another one
  *
@@ -116,8 +117,9 @@ void apply_home_begin(struct apply *a, struct bytes user, uint32_t store, uint64
                          .absences = owner.home.absences,
                          .inbox = owner.home.inbox,
                          .doubted = owner.home.doubted,
-                         .renamed = owner.home.renamed,
-                         .heir = owner.home.heir,
+                         .successor = owner.home.successor,
+                         .unsure_ms = owner.home.unsure_ms,
+                         .renames = owner.home.renames,
                          .uncopied = owner.home.uncopied != 0 ? UNCOPIED_ELSEWHERE : UNCOPIED_NONE,
                          .since_ms = a->rows->system.time_ms};
         change_home(a, user, &owner, &h);
@@ -408,16 +410,23 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
         return;
     }
     bool leaves = owner.home.account == ACCOUNT_OPEN && c->state != ACCOUNT_OPEN;
-    bool renamed =
-        c->renamed == RENAMED_WAITS || (owner.home.renamed && c->renamed != RENAMED_OVER);
-    if (c->state != ACCOUNT_ABSENT && !renamed) {
+    struct renames renames;
+    if (c->renames.len == 0 ||
+        !renames_decode((struct bytes){c->renames.data, c->renames.len}, &renames)) {
+        renames = owner.home.renames;
+    }
+    if (c->state != ACCOUNT_ABSENT && !renames_wait(&renames)) {
         owner.home.uncopied = UNCOPIED_NONE;
     } else if (c->written_ms > (leaves ? sum_up_mail(a, &owner) : 0)) {
         owner.home.uncopied = UNCOPIED_AT_HOME;
     }
     if (c->state != ACCOUNT_ABSENT) {
+        bool was_doubted = owner.home.doubted;
         owner.home.inbox = uuid_of(c->inbox.data, c->inbox.len);
         owner.home.doubted = !uuid_zero(&owner.home.inbox);
+        owner.home.unsure_ms = owner.home.doubted && !was_doubted ? now_ms : owner.home.unsure_ms;
+    } else if (leaves && owner.mailboxes == 0 && uuid_zero(&owner.home.inbox)) {
+        owner.home.inbox = uuid_of(c->inbox.data, c->inbox.len); /* the user was removed before */
     }
     apply_owner_put(a, apply_text(user), &owner);
     if (leaves) {
@@ -428,13 +437,14 @@ static void tell_account(struct apply *a, const char *user, const Mq__Account *c
     }
     struct home h = owner.home;
     uint64_t ended_ms = c->ended_ms < now_ms ? c->ended_ms : now_ms;
-    if (c->renamed != RENAMED_UNKNOWN || (c->state == ACCOUNT_ENDED && h.account != c->state)) {
-        h.heir = c->heir;
-    }
     h.account = (uint8_t)c->state;
-    h.renamed = renamed;
+    h.renames = renames;
     h.absences += leaves && h.absences < UINT32_MAX;
-    h.ended_ms = ended_ms > h.ended_ms ? ended_ms : h.ended_ms;
+    if (ended_ms > h.ended_ms) {
+        h.ended_ms = ended_ms;
+        h.successor = uuid_of(c->successor.data, c->successor.len);
+        h.unsure_ms = c->unsure && ended_ms > h.unsure_ms ? ended_ms : h.unsure_ms;
+    }
     h.repair = c->state == ACCOUNT_OPEN ? h.repair : REPAIR_NONE;
     if (c->state == ACCOUNT_OPEN && h.unraised && h.next == 0) {
         h.next = h.store;
@@ -548,6 +558,7 @@ static void doubt(struct apply *a, struct bytes user, struct owner_row *owner, u
     }
     h.inbox = inbox;
     h.doubted = true;
+    h.repair = REPAIR_NONE; /* whoever has ordered it did not know of this mail */
     if (home != h.store) {
         h.store = home;
         h.next = is_lost ? store : 0;
@@ -624,6 +635,9 @@ enum status apply_home_confirm(struct apply *a, const Mq__HomeConfirm *c)
         return OK;
     }
     if (c->word == HOME_FINDS && c->account != NULL) {
+        if (c->account->ended_ms < owner.home.ended_ms) { /* that end may settle the doubt */
+            return apply_refuse(a, REFUSAL_HOME_CHANGED);
+        }
         if (store != 0 && !apply_store_is_stranger(a, store, apply_text(c->store), &owner.home)) {
             doubt(a, user, &owner, store, c);
         }

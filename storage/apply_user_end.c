@@ -13,8 +13,9 @@
  *
  * After a crash a query finds all who are GOING or EMPTY (user_should_end), and the steps begin
  * again. It also finds users who left: their mail was deleted everywhere USER_LEFT_MS ago. An
- * absent user has not left. If a user database lists nobody, the deletions are held. So a held
- * mailbox counts as deleted only while the feed that lost it still reports. */
+ * absent user has not left. Neither has a name that leads to a renamed account, because shadows may
+ * still have it. If a user database lists nobody, the deletions are held. So a held mailbox counts
+ * as deleted only while the feed that lost it still reports. */
 #include "storage/apply_allowance.h"
 
 #include <string.h>
@@ -47,10 +48,10 @@ enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, 
     struct bytes key, value;
     struct mailbox_row m;
     struct key from = key_u32(owner->number);
+    bool stays = owner->home.account == ACCOUNT_ABSENT || renames_lead_on(&owner->home.renames);
     *out_end = owner->stage != OWNER_LIVES ||
-               (owner->home.account != ACCOUNT_ABSENT && !owner->home.renamed &&
-                owner->left_ms != 0 && owner->left_ms + USER_LEFT_MS <= now_ms);
-    if (*out_end || owner->mailboxes == 0) {
+               (!stays && owner->left_ms != 0 && owner->left_ms + USER_LEFT_MS <= now_ms);
+    if (*out_end || stays || owner->mailboxes == 0) {
         return OK;
     }
     enum status s = env_cursor_open(txn, TABLE_MAILBOX, &mailboxes);
@@ -105,9 +106,10 @@ static enum refusal user_stays(struct apply *a, const struct owner_row *owner, u
     struct key k = key_u32(owner->number);
     struct bytes key, value;
     struct mailbox_row m;
-    enum refusal why = owner->home.next != 0 || owner->home.repair != 0 ? REFUSAL_MOVE_UNSETTLED
-                       : seek_own(a, TABLE_DICT, &k, &key, &value)      ? REFUSAL_MOVE_ENTRIES
-                                                                        : REFUSAL_NONE;
+    const struct home *h = &owner->home;
+    enum refusal why = h->next != 0 || h->repair != 0 || h->uncopied != 0 ? REFUSAL_MOVE_UNSETTLED
+                       : seek_own(a, TABLE_DICT, &k, &key, &value)        ? REFUSAL_MOVE_ENTRIES
+                                                                          : REFUSAL_NONE;
     while (why == REFUSAL_NONE && seek_own(a, TABLE_MAILBOX, &k, &key, &value)) {
         rows_fail(a->rows, mailbox_row_decode(key, value, &m));
         if (a->rows->failed != OK) {

@@ -32,14 +32,21 @@ Mq__Home *query_make_home(struct query *q, const struct home *row)
         h->changed_ms = row->changed_ms;
         h->account = row->account;
         h->ended_ms = row->ended_ms;
+        h->unsure_ms = row->unsure_ms;
         h->absences = row->absences;
         h->unraised = row->unraised;
         h->uncopied = row->uncopied;
         h->doubted = row->doubted;
-        h->renamed = row->renamed;
-        h->heir = row->heir;
+        if (row->renames.n > 0) {
+            uint8_t bytes[RENAMES_BYTES_MAX];
+            h->renames = query_data(q, (struct bytes){bytes, renames_encode(&row->renames, bytes)});
+        }
         if (!uuid_zero(&row->inbox)) {
             h->inbox = query_data(q, (struct bytes){row->inbox.bytes, sizeof(row->inbox)});
+        }
+        if (!uuid_zero(&row->successor)) {
+            h->successor =
+                query_data(q, (struct bytes){row->successor.bytes, sizeof(row->successor)});
         }
         h->undelete = row->undelete.since_ms != 0 ? query_alloc(q, sizeof(*h->undelete)) : NULL;
     }

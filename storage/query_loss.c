@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/allowance.h"
+#include "proto/states.h"
 #include "storage/query_state.h"
 #include "storage/record_queue.h"
 
@@ -454,7 +455,9 @@ static void loss_of_user(struct loss *l, const struct owner_row *owner, bool res
         memset(l->guid, 0, sizeof(l->guid));
         l->after = AFTER_MAILBOX; /* of a GUID before all others */
         each_box(l, owner->number, false, count_box, u);
-        q->result.loss_unreported += owner->mailboxes == 0;
+        q->result.loss_unreported +=
+            owner->mailboxes == 0 &&
+            (owner->home.account == ACCOUNT_OPEN || owner->home.uncopied != UNCOPIED_NONE);
         if (u->mailboxes_lost > 0) {
             u->user = query_string(q, l->user);
             q->result.loss_users[q->result.n_loss_users++] = u;

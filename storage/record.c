@@ -296,8 +296,10 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     wbytes(&p, r->site.data, r->site.size);
     /* Each optional part needs all those before it. */
     bool repairs = r->home.repair != 0;
-    uint8_t marks = (uint8_t)(r->home.uncopied | r->home.doubted << 2 | r->home.renamed << 3);
-    bool has_mail = !uuid_zero(&r->home.inbox) || marks != 0 || r->home.heir != 0;
+    bool has_successor = !uuid_zero(&r->home.successor);
+    uint8_t marks = (uint8_t)(r->home.uncopied | r->home.doubted << 2 | has_successor << 3 |
+                              (r->home.unsure_ms != 0) << 4);
+    bool has_mail = !uuid_zero(&r->home.inbox) || marks != 0 || r->home.renames.n > 0;
     bool tells = has_mail || r->home.absences != 0 || r->home.unraised || r->home.ended_ms != 0;
     bool names_copy = tells || (repairs && r->home.repair_store != 0);
     if (tells || repairs || r->moves_to != 0 || r->home.arrived || r->home.stage != 0 ||
@@ -326,9 +328,13 @@ size_t owner_row_encode(const struct owner_row *r, uint8_t *out)
     if (has_mail) {
         w8(&p, marks);
         wbytes(&p, r->home.inbox.bytes, sizeof(r->home.inbox));
+        wbytes(&p, r->home.successor.bytes, has_successor ? sizeof(r->home.successor) : 0);
     }
-    if (r->home.heir != 0) {
-        w64(&p, r->home.heir);
+    if (r->home.unsure_ms != 0) {
+        w64(&p, r->home.unsure_ms);
+    }
+    if (r->home.renames.n > 0) {
+        p.at += renames_encode(&r->home.renames, p.at);
     }
     return (size_t)(p.at - out);
 }
@@ -377,11 +383,14 @@ enum status owner_row_decode(struct bytes b, struct owner_row *out_r)
     bits = more ? r8(&e) : 0;
     out_r->home.uncopied = bits & 3;
     out_r->home.doubted = (bits & 4) != 0;
-    out_r->home.renamed = (bits & 8) != 0;
     struct bytes inbox = rbytes(&e, more ? sizeof(struct uuid) : 0);
     out_r->home.inbox = uuid_of(inbox.data, inbox.size);
-    out_r->home.heir = e.left > 0 ? r64(&e) : 0;
-    return out_r->site.size > SITE_BYTES_MAX || stage > OWNER_EMPTY ? STATUS_CORRUPT : whole(&e);
+    struct bytes successor = rbytes(&e, (bits & 8) != 0 ? sizeof(struct uuid) : 0);
+    out_r->home.successor = uuid_of(successor.data, successor.size);
+    out_r->home.unsure_ms = (bits & 16) != 0 ? r64(&e) : 0;
+    bool sound = renames_decode(rbytes(&e, e.left), &out_r->home.renames) &&
+                 out_r->site.size <= SITE_BYTES_MAX && stage <= OWNER_EMPTY;
+    return sound ? whole(&e) : STATUS_CORRUPT;
 }
 
 size_t lease_row_encode(const struct lease_row *r, uint8_t *out)

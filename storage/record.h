@@ -50,6 +50,7 @@
 #include "base/buffer.h"
 #include "base/identity.h"
 #include "base/status.h"
+#include "proto/renames.h"
 #include "proto/undelete.h"
 #include "storage/digest.h"
 
@@ -192,8 +193,10 @@ struct home {
     bool unraised;            /* the user was absent when the store became the home */
     struct uuid inbox;        /* see Home.inbox in proto/api.proto; zero: none */
     uint8_t uncopied;         /* enum uncopied of proto/states.h */
-    bool doubted, renamed;    /* these three are as in that message */
-    uint64_t heir;
+    bool doubted;             /* as in that message */
+    struct uuid successor;    /* the same */
+    uint64_t unsure_ms;       /* the same */
+    struct renames renames;
 };
 enum owner_stage {
     OWNER_LIVES,
@@ -229,7 +232,7 @@ struct owner_row {
     struct bytes site; /* that the user's shard prefers; empty: not told */
     uint32_t moves_to; /* the shard that gets this user, who is going; 0: none */
 };
-#define OWNER_ROW_BYTES_MAX (198u + SITE_BYTES_MAX)
+#define OWNER_ROW_BYTES_MAX (214u + RENAMES_BYTES_MAX + SITE_BYTES_MAX)
 #define USER_LEFT_MS        (30ull * 24 * 3600 * 1000) /* then a user without mail is removed */
 enum store_stage {
     STORE_NAMED, /* a lease names it: an instance of Postfix, or a store that is not reported yet */

@@ -28,11 +28,12 @@ struct held_mailbox {
 struct former {
     const char *user; /* borrowed */
     char home[NAME_SIZE];
-    bool exists;       /* the name has, or had, an INBOX that the home lacks */
-    bool has_ended;    /* the account, as the record has it */
-    bool is_moving;    /* a takeover waits for the decision */
-    uint32_t absences; /* Home.absences */
-    uint64_t ended_ms; /* mail from before this time is the former owner's */
+    bool exists;           /* the name has, or had, an INBOX that the home lacks */
+    bool has_ended;        /* the account, as the record has it */
+    bool is_moving;        /* a takeover waits for the decision */
+    uint32_t absences;     /* Home.absences */
+    uint64_t ended_ms;     /* mail from after this time is the new person's */
+    struct uuid successor; /* the INBOX of the new person; zero: the home has reported none */
     uint64_t messages, mailboxes;
 };
 
@@ -137,23 +138,27 @@ static const Mq__StoreCursor *cursor_of(const Mq__Mailbox *m, const char *store)
     return NULL;
 }
 
-/* A failover replays the mail from after ended_ms to the new person, and none from before. The new
- * INBOX has that time as its UIDVALIDITY. Without one, all reported mail is old. */
+/* A failover replays the mail from after ended_ms to the new person, and holds older mail. The name
+ * has changed its owner before the doubt, or else before the last report. The feeds follow only an
+ * end that is later than the last one. */
 static enum status former_find(struct ctl *c, struct former *f)
 {
     Mq__QueryMailboxes body = MQ__QUERY_MAILBOXES__INIT;
     Mq__Query query = QUERY_OF(MAILBOXES, mailboxes, &body);
     struct pages p = {.c = c, .user = f->user, .query = &query};
-    uint64_t began_ms = 0, reported_ms = 0;
+    uint64_t doubt_ms = 0, reported_ms = 0, last_ms = 0;
     body.user = (char *)(uintptr_t)f->user;
     while (pages_next(&p) && p.page->home != NULL) {
         const Mq__Home *h = p.page->home;
         struct uuid lost = uuid_of(h->inbox.data, h->inbox.len);
+        struct uuid successor = uuid_of(h->successor.data, h->successor.len);
+        last_ms = h->ended_ms;
         snprintf(f->home, sizeof(f->home), "%s", h->store);
         f->absences = h->absences;
         f->has_ended = h->account == ACCOUNT_ENDED;
         f->is_moving = h->next[0] != '\0' && h->stage != MOVE_WAITS;
         f->exists |= h->doubted;
+        doubt_ms = !h->doubted ? 0 : h->unsure_ms > h->since_ms ? h->unsure_ms : h->since_ms;
         reported_ms = h->since_ms > reported_ms ? h->since_ms : reported_ms;
         for (size_t i = 0; i < p.page->n_mailboxes; i++) {
             const Mq__Mailbox *m = p.page->mailboxes[i];
@@ -162,10 +167,11 @@ static enum status former_find(struct ctl *c, struct former *f)
             bool is_inbox = strcmp(m->name, "INBOX") == 0;
             /* An INBOX from after the last end has stranded mail of the present owner. */
             f->exists |= is_inbox && home == NULL && h->account == ACCOUNT_OPEN &&
+                         !uuid_equal(&guid, &successor) &&
                          (h->ended_ms == 0 || m->uidvalidity * UINT64_C(1000) < h->ended_ms);
             f->mailboxes++;
             if (is_inbox && home != NULL && !uuid_equal(&guid, &lost)) {
-                began_ms = m->uidvalidity * UINT64_C(1000);
+                f->successor = guid;
             } else {
                 f->messages += m->messages;
             }
@@ -174,7 +180,8 @@ static enum status former_find(struct ctl *c, struct former *f)
             }
         }
     }
-    f->ended_ms = began_ms != 0 ? began_ms : reported_ms;
+    f->ended_ms = doubt_ms != 0 ? doubt_ms : reported_ms;
+    f->ended_ms = f->ended_ms > last_ms ? f->ended_ms : last_ms + 1;
     return pages_end(&p);
 }
 
@@ -203,8 +210,11 @@ static enum status former_end(struct plan *p, const struct former *f)
     Mq__Account account = MQ__ACCOUNT__INIT;
     Mq__HomeConfirm body = MQ__HOME_CONFIRM__INIT;
     Mq__Command command = COMMAND_OF(HOME_CONFIRM, home_confirm, &body);
+    struct uuid successor = f->successor;
     account.state = ACCOUNT_ENDED;
+    account.successor = (ProtobufCBinaryData){sizeof(successor), successor.bytes};
     account.ended_ms = f->ended_ms;
+    account.unsure = true;
     body.user = (char *)(uintptr_t)f->user;
     body.store = (char *)(uintptr_t)f->home;
     body.word = HOME_TELLS;

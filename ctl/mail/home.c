@@ -200,6 +200,11 @@ enum status run_home_show(struct ctl *c)
                        : "%.200s has no home yet: no store at the user's site has reported "
                          "any mail",
                    u.user, u.home);
+    if (u.home[0] == '\0' && u.next[0] == '\0') {
+        screen_note(s, "if the user's site is lost: clusterctl failover --user %s --to %s --plan",
+                    text_word(u.user, "USER"),
+                    u.stores == 1 ? text_word(u.of[0].store, "STORE") : "STORE");
+    }
     if (u.account != ACCOUNT_OPEN) {
         screen_line(s, u.account == ACCOUNT_ABSENT
                            ? "the account is absent: Dovecot does not know the name. Its copy stays"

@@ -72,7 +72,16 @@ static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
     r->messages += messages;
     const Mq__Home *home = found ? result->holdings[0]->home : NULL;
     bool is_absent = home != NULL && home->account == ACCOUNT_ABSENT;
+    bool lacks_copy = home != NULL && home->uncopied != UNCOPIED_NONE;
     mq__query_result__free_unpacked(result, NULL);
+    if (lacks_copy) { /* without the row, `status` would be OK and the shadows would go */
+        return ctl_refuse(
+            r->plan->c, STATUS_CONFLICT,
+            "%s is disabled or renamed, and some of its mail is at one site only. Enable "
+            "it until it is copied, and try again. While its home is up, you may remove its "
+            "directory there instead",
+            user);
+    }
     if (i < PLAN_LINES && is_absent) {
         screen_line(r->plan->s, "  %s: absent, and its mail is not counted", user);
     } else if (i < PLAN_LINES) {

@@ -27,12 +27,13 @@ static uint64_t position_of(const struct mail_sums *r, const struct mail_sum *si
     return !r->whole ? 0 : ms != UINT64_MAX ? ms : site->complete_ms;
 }
 
-static bool has_orphans(const Mq__StatusView *v, const char *site)
+/* The messages in such directories cannot be counted. */
+static bool may_have_orphans(const Mq__StatusView *v, const char *site)
 {
     for (size_t i = 0; i < v->n_feeds; i++) {
         const Mq__FeedStatus *f = v->feeds[i]->status;
         if (f != NULL && strcmp(f->site, site) == 0 &&
-            record_feed_problem(f, PROBLEM_ORPHANS) != NULL) {
+            (f->seeks_orphans || record_feed_problem(f, PROBLEM_ORPHANS) != NULL)) {
             return true;
         }
     }
@@ -46,6 +47,8 @@ static void site_show(const Mq__StatusView *v, const struct mail_sums *r, const 
     uint64_t complete_ms = position_of(r, x), behind_ms = record_ms_since(v, complete_ms);
     bool old = counts_are_old(v, r) || record_lacks_absent_mail(v);
     bool counted = r->whole && (!old || x->sole_messages > 0);
+    bool orphans = may_have_orphans(v, x->site);
+    bool is_known = counted && (!orphans || x->sole_messages > 0);
     if (complete_ms != 0) {
         span_format(behind_ms, behind);
     }
@@ -53,8 +56,8 @@ static void site_show(const Mq__StatusView *v, const struct mail_sums *r, const 
         sites, json_pack("{s:o, s:I, s:o, s:o, s:o, s:b}", "site", json_text_or_null(x->site),
                          "stores", (json_int_t)x->stores, "records_behind_seconds",
                          json_seconds(complete_ms != 0, behind_ms), "messages_only_there",
-                         json_count_or_null(counted, x->sole_messages), "bytes_only_there",
-                         json_count_or_null(counted, x->sole_bytes), "old", old));
+                         json_count_or_null(is_known, x->sole_messages), "bytes_only_there",
+                         json_count_or_null(is_known, x->sole_bytes), "old", old || orphans));
     const char *site = x->site[0] != '\0' ? x->site : "a store that names no site";
     if (!r->whole) {
         screen_line(s, "If %s burned down now: how many messages are only there is not known",
@@ -64,7 +67,7 @@ static void site_show(const Mq__StatusView *v, const struct mail_sums *r, const 
             s, "If %s burned down now: %s %s (%s) %s only there%s; the record is %s behind", site,
             COUNT_IF_KNOWN(x->sole_messages, old), x->sole_messages == 1 ? "message" : "messages",
             counted ? size_format(x->sole_bytes, size) : "?", x->sole_messages == 1 ? "is" : "are",
-            has_orphans(v, x->site) ? ", besides the directories of no account" : "", behind);
+            orphans ? ", besides any directories of no account" : "", behind);
     }
 }
 
@@ -171,11 +174,13 @@ void rpo_show_hosts(const struct cluster_view *v, struct screen *s)
         json_t *hosts = json_array();
         uint32_t service = hosts_of(v->said, &r, x->site, hosts);
         uint64_t complete_ms = position_of(&r, x);
+        bool has_more = record_lacks_absent_mail(v->said) ||
+                        (x->sole_messages == 0 && may_have_orphans(v->said, x->site));
         screen_row(
             s, json_pack("{s:o, s:o, s:s, s:o, s:s, s:o}", "site", json_text(x->site), "hosts",
                          hosts, "mail", words_service(service), "users",
                          json_count_or_null(r.whole, x->homes), "not_copied",
-                         COUNT_IF_KNOWN(x->sole_messages, old || service != SERVICE_UP),
+                         COUNT_IF_KNOWN(x->sole_messages, old || has_more || service != SERVICE_UP),
                          "behind_seconds",
                          json_seconds(complete_ms != 0, record_ms_since(v->said, complete_ms))));
         if (service != SERVICE_UP) {

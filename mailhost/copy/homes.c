@@ -113,14 +113,19 @@ struct home_user *homes_find_heir(const struct homes *h, uint64_t heir)
     return u != NULL && u->home.generation != 0 ? u : NULL;
 }
 
-const struct home_user *homes_find_former(const struct homes *h, const char *user)
+const struct home_user *homes_find_former(const struct homes *h, const char *user,
+                                          struct uuid *out_inbox)
 {
     uint64_t heir = hash_of(user);
     list_each(at, &h->renamed)
     {
-        const struct home_user *u = container_of(at, struct home_user, account.renames);
-        if (u->account.heir == heir && !u->homeless) {
-            return u;
+        const struct home_user *u = container_of(at, struct home_user, account.waits);
+        const struct renames *r = &u->account.renames;
+        for (const struct rename *x = r->all; x < r->all + r->n && !u->homeless; x++) {
+            if (x->waits && x->heir == heir) {
+                *out_inbox = x->inbox;
+                return u;
+            }
         }
     }
     return NULL;
@@ -195,6 +200,14 @@ static void dispute(struct homes *h, struct home_user *u, bool disputed)
     set_member(&h->disputed, &h->disputed_n, &u->dispute, disputed);
 }
 
+void homes_removed(struct homes *h, const char *user)
+{
+    struct home_user *u = homes_find(h, user);
+    if (u != NULL) {
+        u->read_ms = 0;
+    }
+}
+
 void homes_forgotten(struct homes *h, const char *user)
 {
     const struct home_user *u = homes_find(h, user);
@@ -203,6 +216,8 @@ void homes_forgotten(struct homes *h, const char *user)
     if (u != NULL && strcmp(u->home.store, h->config->store) == 0) {
         homes_ask(h, user);
         dispute(h, find(h, user), true);
+    } else {
+        homes_removed(h, user);
     }
 }
 
@@ -446,17 +461,22 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
                    p.home.unraised != before.unraised;
     bool is_news = u->read_ms == 0 || p.home.changed_ms != before.changed_ms;
     bool forgot = row->absences != u->account.absences;
-    if (forgot || row->account != u->account.recorded || row->renamed != u->account.renamed) {
+    (void)renames_decode((struct bytes){row->renames.data, row->renames.len}, &u->account.renames);
+    bool waits = renames_wait(&u->account.renames);
+    if (forgot || row->account != u->account.recorded || waits != list_linked(&u->account.waits)) {
         u->account.forgot_ms = row->changed_ms;
     }
-    set_member(&h->renamed, &h->renamed_n, &u->account.renames, row->renamed);
+    set_member(&h->renamed, &h->renamed_n, &u->account.waits, waits);
     u->account.recorded = row->account < ACCOUNTS ? (enum account_state)row->account : ACCOUNT_OPEN;
     u->account.ended_ms = row->ended_ms;
+    u->account.unsure_ms = row->unsure_ms;
+    if (row->ended_ms > h->reused_ms && (row->account != ACCOUNT_ENDED || row->unsure_ms != 0)) {
+        h->reused_ms = row->ended_ms;
+    }
     u->account.absences = row->absences;
     u->account.inbox = uuid_of(row->inbox.data, row->inbox.len);
+    u->account.successor = uuid_of(row->successor.data, row->successor.len);
     u->account.doubted = row->doubted;
-    u->account.renamed = row->renamed;
-    u->account.heir = row->heir;
     u->account.uncopied = (enum uncopied)row->uncopied;
     u->read_ms = read_ms;
     u->homeless = false;

@@ -66,25 +66,27 @@ struct home_user {
     uint64_t reclaim_ms; /* for mailhost/reclaim.h: the next try */
     unsigned failures;
     struct {                         /* for mailhost/accounts.h */
-        enum account_state recorded; /* these eight are as in the record */
-        uint64_t ended_ms;
+        enum account_state recorded; /* these nine are as in the record */
+        uint64_t ended_ms, unsure_ms;
         uint32_t absences;
-        struct uuid inbox;
+        struct uuid inbox, successor;
         enum uncopied uncopied;
-        bool doubted, renamed;
-        uint64_t heir;
-        struct list renames; /* homes->renamed */
-        uint64_t forgot_ms;  /* replicated time. The safe times do not cover mail from before */
+        bool doubted;
+        struct renames renames;
+        struct list waits;  /* homes->renamed: one of the renames waits */
+        uint64_t forgot_ms; /* replicated time. The safe times do not cover mail from before */
         struct account_answer found; /* by the last look of the helper */
         uint64_t found_ms;           /* since when the looks find that state */
         uint64_t looked_ms;          /* 0: there was no look */
         uint64_t settled_ms;         /* ended_ms at that look */
         struct uuid visited;         /* the INBOX, as the roster had it then */
-        bool was_renamed;            /* `renamed` at that look */
-        bool was_replaced;           /* the same */
-        bool asked;                  /* the record has judged the INBOX that this store has found */
-        uint64_t awaited_ms;         /* a replay last waited for the account then; or 0 */
-        bool is_doubted;             /* accounts_doubt() */
+        bool was_renamed;            /* one of the renames waited at that look */
+        bool was_replaced;           /* the INBOX was replaced at that look */
+        struct uuid sought;          /* accounts_seek() */
+        bool was_sought;
+        bool asked;          /* the record has judged the INBOX that this store has found */
+        uint64_t awaited_ms; /* a replay last waited for the account then; or 0 */
+        bool is_doubted;     /* accounts_doubt() */
         struct list due;
     } account;
     struct { /* for mailhost/routes.h */
@@ -135,6 +137,7 @@ struct homes {
     struct home_user *buckets[HOMES_BUCKETS];
     struct list disputed, moving, leaving, evicted, renamed;
     uint64_t disputed_n, moving_n, leaving_n, evicted_n, renamed_n;
+    uint64_t reused_ms; /* the last time by which any name has gone to another owner; or 0 */
     struct store_times times[TIMES]; /* with shadows: of the last whole round of the watch */
     struct home_question questions[HOMES_QUESTIONS_MAX];
     struct {
@@ -173,10 +176,11 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 
 /* NULL: the home is not known. */
 struct home_user *homes_find(const struct homes *h, const char *user);
-/* The user whose name has this hash, as in Home.heir; or NULL. */
+/* The user whose name has this hash, as in struct rename; or NULL. */
 struct home_user *homes_find_heir(const struct homes *h, uint64_t heir);
-/* The account whose renamed directory waits for this name; or NULL. */
-const struct home_user *homes_find_former(const struct homes *h, const char *user);
+/* The former name of the account whose renamed directory waits for this name; or NULL. */
+const struct home_user *homes_find_former(const struct homes *h, const char *user,
+                                          struct uuid *out_inbox);
 /* May the store `from` write the user's mail to this one? The run waits since since_ms, by the
  * loop's clock. DONE: yes. AGAIN: a question or a sync is under way, so ask again soon. Else
  * NOT_HOME, NO_HOME or UNSURE. */
@@ -191,6 +195,8 @@ void homes_each(struct homes *h, void (*each)(void *arg, struct home_user *u), v
 uint64_t homes_moves(struct homes *h);
 /* The user leaves. Only a later generation, or the end of the order, opens it again. */
 void homes_close(struct homes *h, struct home_user *u);
+/* The watch has no row of a removed user. So the last one counts as unread, and accounts.h asks. */
+void homes_removed(struct homes *h, const char *user);
 /* Call this when the record has mail of the user, and no home. */
 void homes_forgotten(struct homes *h, const char *user);
 /* The takeover of the user has ended. */

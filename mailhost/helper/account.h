@@ -4,9 +4,11 @@
  *   Dovecot knows the name       the helper notes where the mail is (account_note.h)
  *   it no longer does            the account is absent. A disabled one looks like that for years
  *   the mail has gone, too       the account has ended. Only the word of its home counts
+ *   another account lies there   the same, also if no look has seen the name vanish
  *   the record says that         each copy moves to the kept mail (kept.h), and expires there
  *   the mail has only moved      the same, but no copy expires before it has its new name
  *   its INBOX has another name   the account was renamed, and takes its copy and kept mail along
+ *   that was at another home     the former home treats its renamed directory as a copy
  *   mail is older than all notes the feed asks the record whether it is the user's
  *
  * An absent account does not end while its disk is not mounted. It never ends if most other users

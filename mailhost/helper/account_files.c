@@ -138,3 +138,21 @@ bool account_files_find(struct account_note *n, const char *user)
     globfree(&found);
     return n->moved[0] != '\0';
 }
+
+bool account_files_place(const char *place, const char *user, const char *name, char out[PATH_MAX])
+{
+    static struct account_note n;
+    char pattern[ACCOUNT_PATTERN_SIZE], owner[USER_NAME_MAX + 1];
+    glob_t found = {0};
+    text_format(n.sign, sizeof(n.sign), "%s", place);
+    account_files_pattern(&n, user, pattern);
+    out[0] = '\0';
+    (void)glob(pattern, GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && out[0] == '\0'; i++) {
+        if (account_files_name(&n, user, found.gl_pathv[i], owner) && strcmp(owner, name) == 0) {
+            text_format(out, PATH_MAX, "%s", found.gl_pathv[i]);
+        }
+    }
+    globfree(&found);
+    return out[0] != '\0';
+}

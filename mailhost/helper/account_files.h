@@ -20,5 +20,8 @@ void account_files_pattern(const struct account_note *n, const char *user,
  * this host have no names. */
 bool account_files_name(const struct account_note *n, const char *user, const char *path,
                         char out[USER_NAME_MAX + 1]);
+/* Finds the directory that is to the user `name` what `place` is to `user`. Returns false if there
+ * is none. */
+bool account_files_place(const char *place, const char *user, const char *name, char out[PATH_MAX]);
 
 #endif

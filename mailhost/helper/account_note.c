@@ -1,5 +1,6 @@
 #include "mailhost/helper/account_note.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pwd.h>
@@ -44,6 +45,7 @@ void account_note_read(int directory, const char *name, struct account_note *out
         out->ended_ms = strtoull(at, &at, 10);
         out->identity = strtoull(at, &at, 10);
         out->unasked = (unsigned)strtoul(at, &at, 10);
+        out->unsure = strtoull(at, &at, 10) != 0;
     }
     while (is_whole && read_path(in, line)) {
         if (strncmp(line, MOVED, strlen(MOVED)) == 0) {
@@ -64,9 +66,9 @@ bool account_note_write(int directory, const char *name, const struct account_no
     int fd = openat(directory, NEW_NOTE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     uuid_format(&n->inbox, guid);
     bool written =
-        dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s %" PRIu64 " %" PRIu64 " %u\n%s\n",
+        dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s %" PRIu64 " %" PRIu64 " %u %u\n%s\n",
                 n->state, n->since_ms, n->absent_ms, n->owner, n->mount, guid, n->ended_ms,
-                n->identity, n->unasked, n->sign) > 0;
+                n->identity, n->unasked, n->unsure, n->sign) > 0;
     for (unsigned i = 0; written && i < n->places_n; i++) {
         written = dprintf(fd, "%s\n", n->places[i]) > 0;
     }
@@ -75,6 +77,11 @@ bool account_note_write(int directory, const char *name, const struct account_no
               fsync(directory) == 0;
     close(fd);
     return written;
+}
+
+bool account_note_has_gone(const struct account_note *n)
+{
+    return access(n->sign, F_OK) != 0 && errno == ENOENT;
 }
 
 /* ---- what Dovecot says ---- */

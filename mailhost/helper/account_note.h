@@ -31,6 +31,7 @@ struct account_note {
     unsigned owner;      /* the uid of the mail */
     unsigned mount;      /* account_mount() of `sign` */
     unsigned unasked;    /* as in struct account_answer */
+    unsigned unsure;     /* the same */
     struct uuid inbox;   /* zero: the user has no INBOX here */
     char sign[PATH_MAX]; /* a directory that exists as long as the INBOX does */
     unsigned places_n;
@@ -42,6 +43,8 @@ struct account_note {
 void account_note_read(int directory, const char *name, struct account_note *out);
 /* The note is on the disk when this returns true. */
 bool account_note_write(int directory, const char *name, const struct account_note *n);
+/* Does `sign` surely not exist? */
+bool account_note_has_gone(const struct account_note *n);
 /* Asks Dovecot for `sign` and `inbox` of s->user. It makes no INBOX. */
 bool account_note_ask_inbox(struct doveadm_server *s, struct account_note *n);
 /* Asks for `owner` and the places. prefix: of the namespace with the INBOX. */

@@ -5,6 +5,7 @@
 #define MQ_MAILHOST_HELPER_DSYNC_ORDER_H
 
 #include "mailhost/helper/doveadm_command.h"
+#include "proto/renames.h"
 #include "proto/states.h"
 #include "proto/undelete.h"
 
@@ -80,27 +81,31 @@ struct dsync_mailbox {
 };
 
 struct account_question {
-    uint64_t ended_ms;    /* as the record has it */
-    uint64_t reported_ms; /* wall clock. The record has all messages up to then; 0: not known */
+    uint64_t ended_ms;      /* as the record has it */
+    uint64_t reported_ms;   /* wall clock. The record has all messages up to then; 0: not known */
+    struct renames renames; /* as the record has them */
+    struct uuid successor;  /* the same */
+    struct uuid inbox;      /* the user may have had it under another name; or zero */
+    uint8_t has_left;       /* the record says that the account with `inbox` has left that name */
     uint8_t at_home;
-    uint8_t renamed;    /* enum renamed, as the record has it */
+    uint8_t forgotten;  /* the record has no row of the name */
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */
     uint8_t home_lives; /* at another store, so mail that has gone here ends no account */
     uint8_t only_files; /* Dovecot is not asked while the mail of an absent user is still there */
     uint8_t asked;      /* the record has judged the INBOX that was found here, or need not */
-    char former[USER_NAME_MAX + 1]; /* the record has renamed this account to the user; or empty */
 };
 
 struct account_answer {
     uint64_t absent_ms;  /* wall clock. 0: the user is not absent, or this host has never had it */
     uint64_t ended_ms;   /* the last end of this name that a record has had */
+    uint64_t unsure;     /* no look has seen the name of the ended account vanish */
     uint64_t written_ms; /* of an absent user at home: its newest message after reported_ms; or 0 */
     struct uuid inbox;   /* of this store, or for an absent user as noted; zero: it has none */
-    struct uuid lost;    /* the noted INBOX, if this user alone has lost it at home */
-    uint64_t heir;       /* as Home.heir, for the last account of this name that has ended */
-    uint32_t unasked;    /* the INBOX is older than all notes, and may be a former owner's */
-    uint32_t renamed;    /* enum renamed */
-    uint32_t state;      /* enum account_state */
+    struct uuid successor;  /* of an ended account: the INBOX that has its name; or zero */
+    struct uuid lost;       /* the noted INBOX, if this user alone has lost it at home */
+    struct renames renames; /* those of the question, with all that this store knows */
+    uint32_t unasked;       /* the INBOX is older than all notes, and may be a former owner's */
+    uint32_t state;         /* enum account_state */
 };
 
 struct dsync_order {

@@ -60,24 +60,37 @@ static void find_owner(struct replay *r, struct note *n)
         return;
     }
     struct home_user *u = n->named = n->named != NULL ? n->named : find_user(r, n->address);
+    const struct rename *x =
+        u != NULL && n->outcome == OUTCOME_STORED && n->at_ms >= u->account.unsure_ms
+            ? renames_find_at(&u->account.renames, n->at_ms)
+            : NULL;
     n->renamed_ms = 0;
-    while (u != NULL && n->outcome == OUTCOME_STORED && u->account.heir != 0 &&
-           u->account.ended_ms > n->at_ms && u->account.ended_ms > n->renamed_ms) {
-        struct home_user *heir = homes_find_heir(r->homes, u->account.heir);
-        n->renamed_ms = u->account.ended_ms;
-        if (heir != NULL &&
-            (heir->account.recorded != ACCOUNT_ENDED || heir->account.ended_ms > n->renamed_ms)) {
-            u = heir;
+    n->awaits_name = false;
+    while (x != NULL) {
+        struct home_user *heir = homes_find_heir(r->homes, x->heir);
+        n->renamed_ms = x->ended_ms;
+        n->awaits_name =
+            heir == NULL ||
+            (heir->account.recorded == ACCOUNT_ENDED && heir->account.ended_ms <= x->ended_ms) ||
+            (x->waits && heir->account.recorded != ACCOUNT_OPEN);
+        if (n->awaits_name) {
+            break;
         }
+        u = heir;
+        /* A former owner of the new name may have ended only after the rename. */
+        if ((x->waits || uuid_equal(&u->account.found.inbox, &x->inbox)) &&
+            u->account.ended_ms > x->ended_ms) {
+            n->renamed_ms = u->account.ended_ms;
+        }
+        const struct rename *next = renames_find(&u->account.renames, &x->inbox);
+        x = next != NULL && next->ended_ms > x->ended_ms ? next : NULL;
     }
     n->user = u;
 }
 
 static bool is_absent(const struct note *n, const struct home_user *u)
 {
-    return u != NULL && !u->homeless &&
-           (u->account.recorded == ACCOUNT_ABSENT ||
-            (n->renamed_ms != 0 && n->renamed_ms == u->account.ended_ms));
+    return u != NULL && !u->homeless && (u->account.recorded == ACCOUNT_ABSENT || n->awaits_name);
 }
 
 static void learn_domains(struct replay *r, const struct shadow *x)
@@ -99,17 +112,51 @@ static bool searches(enum replay_step step)
 
 /* The record forgets the mailboxes of an account that leaves, and the safe time then passes their
  * uncopied mail. So older mail is searched for, unless the row says that all had its copy. */
+static bool is_forgotten(const struct note *n, const struct home_user *u)
+{
+    return u != NULL && u->account.forgot_ms != 0 &&
+           n->at_ms < u->account.forgot_ms + REPLAY_CLOCKS_MS &&
+           (u->account.uncopied != UNCOPIED_NONE ||
+            (u->account.recorded != ACCOUNT_ABSENT && !renames_wait(&u->account.renames)));
+}
+
 static uint64_t safe_ms_of(const struct note *n, const struct spool_user *loss)
 {
-    const struct home_user *u = n->named;
-    if (u == NULL || n->at_ms >= u->account.forgot_ms + REPLAY_CLOCKS_MS ||
-        u->account.forgot_ms == 0 ||
-        ((u->account.recorded == ACCOUNT_ABSENT || u->account.renamed) &&
-         u->account.uncopied == UNCOPIED_NONE)) {
-        return loss->safe_ms;
-    }
-    uint64_t since_ms = n->renamed_ms != 0 ? 0 : u->account.ended_ms;
+    uint64_t since_ms = !is_forgotten(n, n->named) && !is_forgotten(n, n->user) ? UINT64_MAX
+                        : n->renamed_ms != 0                                    ? 0
+                                             : n->named->account.ended_ms;
     return since_ms < loss->safe_ms ? since_ms : loss->safe_ms;
+}
+
+static uint64_t counted_ms_of(struct replay *r, const struct note *n, const struct home_user *u)
+{
+    if (!is_forgotten(n, u) || u->homeless) {
+        return 0;
+    }
+    if (u->account.uncopied != UNCOPIED_NONE && now_ms(r) >= u->asked_ms + REPLAY_ASK_MS) {
+        homes_ask(r->homes, u->name); /* the watch has no row of a removed user */
+    }
+    return u->account.uncopied != UNCOPIED_NONE ? UINT64_MAX : u->account.forgot_ms;
+}
+
+/* A feed that has just started does not know yet which accounts are absent. */
+uint64_t replay_counted_ms(struct replay *r, struct shadow *x)
+{
+    uint64_t ms = x->state_ms;
+    if (r->homes->watch.whole_ms == 0) {
+        return clock_wall_ms(&clock_system);
+    }
+    learn_domains(r, x);
+    for (struct note *n = x->notes; n < x->notes + x->notes_n; n++) {
+        if (n->outcome != OUTCOME_SENT && n->outcome != OUTCOME_BOUNCED) {
+            find_owner(r, n);
+            uint64_t named_ms = counted_ms_of(r, n, n->named),
+                     user_ms = counted_ms_of(r, n, n->user);
+            ms = named_ms > ms ? named_ms : ms;
+            ms = user_ms > ms ? user_ms : ms;
+        }
+    }
+    return ms;
 }
 
 /* u: NULL if the address has no known user. loser: whose loss counts, as in struct spool_user. */
@@ -128,25 +175,30 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
     bool lags =
         left && (u->home.generation == loss->generation || n->at_ms < u->account.forgot_ms) &&
         n->outcome >= OUTCOME_MARKED && r->homes->times[TIMES_PARTNER].safe_ms < u->home.changed_ms;
-    bool has_new_owner =
-        u != NULL && u->account.recorded == ACCOUNT_OPEN && u->account.ended_ms > n->renamed_ms;
-    struct replay_facts f = {.successor = next != NULL && next->size > 0,
-                             .has_user = u != NULL,
-                             .absent = is_absent(n, u),
-                             .expands = n->in_file && local_domains_have(&r->local, n->address),
-                             .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags ||
-                                          (u != NULL && !r->takes_mail(r, u, restored)),
-                             .lost_ms = loss != NULL ? loss->lost_ms : 0,
-                             .safe_ms = loss != NULL ? safe_ms_of(n, loss) : 0,
-                             .left_ms = left ? u->home.changed_ms : 0,
-                             .former_ms = has_new_owner ? u->account.ended_ms : 0,
-                             .heard_ms = r->homes->times[TIMES_PARTNER].complete_ms,
-                             .now_ms = clock_wall_ms(&clock_system)};
+    bool is_closed = u != NULL && !r->takes_mail(r, u, restored);
+    /* The takeover of a renamed account must first show whether the new name has its INBOX. */
+    bool has_ended = u != NULL && !n->awaits_name && u->account.ended_ms > n->renamed_ms &&
+                     !(is_closed && n->renamed_ms != 0);
+    struct replay_facts f = {
+        .successor = next != NULL && next->size > 0,
+        .has_user = u != NULL,
+        .absent = is_absent(n, u),
+        .expands = n->in_file && local_domains_have(&r->local, n->address),
+        .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags || is_closed,
+        .lost_ms = loss != NULL ? loss->lost_ms : 0,
+        .safe_ms = loss != NULL ? safe_ms_of(n, loss) : 0,
+        .left_ms = left ? u->home.changed_ms : 0,
+        .former_ms = has_ended ? u->account.ended_ms : 0,
+        .vacant = u != NULL && u->account.recorded != ACCOUNT_OPEN,
+        .restored = restored,
+        .heard_ms = r->homes->times[TIMES_PARTNER].complete_ms,
+        .now_ms = clock_wall_ms(&clock_system)};
     return replay_plan(x, n, &f);
 }
 
 /* The log does not say which recipient has led to an address that the file lacks. So if the message
- * may be missing there, each recipient that stayed on this host gets it again. */
+ * may be missing there, each recipient that stayed on this host gets it again. An alias may lead to
+ * any name, so its mail goes on hold if any has got another owner since. */
 static enum replay_step step_of(struct replay *r, const struct shadow *x, struct note *n)
 {
     if (!n->in_file) {
@@ -154,12 +206,16 @@ static enum replay_step step_of(struct replay *r, const struct shadow *x, struct
     }
     find_owner(r, n);
     const struct home_user *u = n->user;
+    bool is_delivered = n->outcome > OUTCOME_DEFERRED || !shadow_waits(x);
+    enum replay_step again =
+        is_delivered && x->since_ms < r->homes->reused_ms ? REPLAY_HOLD : REPLAY_SEND;
     if (x->alias_lacks && n->outcome != OUTCOME_SENT && n->outcome <= OUTCOME_STORED &&
-        (n->outcome > OUTCOME_DEFERRED || !shadow_waits(x) || (x->flags & SHADOW_TAKEN) != 0)) {
-        return REPLAY_SEND;
+        (is_delivered || (x->flags & SHADOW_TAKEN) != 0)) {
+        return again;
     }
     enum replay_step step = plan_for(r, x, n, u, u != NULL ? n->named->name : "");
-    return step == REPLAY_SKIP && n->outcome == OUTCOME_MARKED ? plan_for(r, x, n, u, "") : step;
+    step = step == REPLAY_SKIP && n->outcome == OUTCOME_MARKED ? plan_for(r, x, n, u, "") : step;
+    return step == REPLAY_SEND && (u == NULL || n->outcome == OUTCOME_MARKED) ? again : step;
 }
 
 struct verdict {
@@ -524,6 +580,13 @@ static void on_injected(uv_work_t *w, int canceled)
     if (j->queued) {
         memcpy(r->queued[r->queued_n++], j->new_id, QUEUE_ID_SIZE);
     }
+    struct shadow *held = j->new_id[0] != '\0' && l->step == REPLAY_HOLD
+                              ? spool_add(r->spool, SIDE_OWN, j->new_id)
+                              : NULL;
+    if (held != NULL) {
+        spool_flag(r->spool, held, SHADOW_OWNERLESS, true);
+        log_warn("event=replay.held message=MQ-SHADOW-REPLAY id=%s as=%s", x->id, held->id);
+    }
     if (!j->queued || j->why[0] != '\0') {
         say_failure(r, x, j->why);
     }
@@ -537,27 +600,29 @@ static void on_injected(uv_work_t *w, int canceled)
     r->running--;
 }
 
-static void begin_lane(struct replay *r, struct replay_lane *l, struct shadow *x)
+static void begin_lane(struct replay *r, struct replay_lane *l, struct shadow *x,
+                       enum replay_step step)
 {
     struct inject *j = &l->inject;
     *j = (struct inject){.door = r->door,
                          .directory = r->spool->directory,
                          .name = spool_name(x),
                          .id = x->id,
-                         .held = (x->flags & SHADOW_WAS_HELD) != 0,
+                         .held = step == REPLAY_HOLD || (x->flags & SHADOW_WAS_HELD) != 0,
                          .recipients = calloc(x->notes_n, sizeof(*j->recipients)),
                          .canceled = &r->canceled};
     if (j->recipients == NULL) {
         return;
     }
     for (struct note *n = x->notes; n < x->notes + x->notes_n; n++) {
-        if (step_of(r, x, n) == REPLAY_SEND) {
+        if (step_of(r, x, n) == step) {
             struct inject_recipient *to = &j->recipients[j->recipients_n++];
             snprintf(to->address, sizeof(to->address), "%s", n->address);
             to->heir = n->user != n->named ? n->user->name : NULL;
         }
     }
     l->shadow = x;
+    l->step = step;
     x->writes = true;
     x->users++;
     r->running++;
@@ -602,8 +667,8 @@ void replay_turn(struct replay *r)
             continue;
         }
         list_remove(at);
-        if (v.step == REPLAY_SEND && now_ms(r) >= x->again_ms) {
-            begin_lane(r, l, x);
+        if (v.step >= REPLAY_SEND && now_ms(r) >= x->again_ms) {
+            begin_lane(r, l, x, v.step);
             l = free_lane(r);
         }
     }

@@ -25,8 +25,9 @@
 #define REPLAY_LOOKERS    4u
 #define REPLAY_QUEUED_MAX 100u
 #define REPLAY_AGAIN_MS   5000u
-#define REPLAY_REST_MS    1000u /* when Postfix or Dovecot does not answer */
-#define REPLAY_LOADS_MAX  2048u /* in one thread */
+#define REPLAY_REST_MS    1000u  /* when Postfix or Dovecot does not answer */
+#define REPLAY_ASK_MS     60000u /* whether an absent account is still in the record */
+#define REPLAY_LOADS_MAX  2048u  /* in one thread */
 #define REPLAY_DOMAINS    64u
 
 struct replay_lane {
@@ -35,6 +36,7 @@ struct replay_lane {
     uint64_t line;         /* of the notes */
     uv_work_t work;
     struct inject inject;
+    enum replay_step step; /* SEND or HOLD */
 };
 
 struct replay_looker {
@@ -86,6 +88,8 @@ bool replay_order(struct replay *r, struct queue_order order, uint64_t protected
 void replay_pass(struct replay *r);
 /* In each turn of the loop. */
 void replay_turn(struct replay *r);
+/* As in shadow_fate(). */
+uint64_t replay_counted_ms(struct replay *r, struct shadow *x);
 /* Has all work of the last order and of each loss ended? */
 bool replay_has_ended(const struct replay *r);
 /* May mail still be replayed for this user? Stranded mail must wait until then. */

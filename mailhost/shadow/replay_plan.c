@@ -15,13 +15,20 @@ bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t pro
            (shadow_waits(x) || x->state_ms + REPLAY_CLOCKS_MS >= protected_ms);
 }
 
+/* A feed that was down notes a delivery late, so the time of arrival counts, too. */
+static bool may_be_former(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
+{
+    return at_ms < f->former_ms || x->since_ms + REPLAY_LATE_MS < f->former_ms;
+}
+
 /* A delivery after the loss proves nothing, because a dying store may go on answering 250. So the
  * time of the delivery has an upper bound only if the address has no known user, whose mailbox
  * could be searched. A look cannot judge what a later home has got, because this store is then a
  * copy, and is behind. Mail that was taken over is older, however late its delivery is noted. */
 static bool may_be_lost(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
 {
-    return f->lost_ms != 0 && at_ms >= f->former_ms && at_ms + REPLAY_CLOCKS_MS >= f->safe_ms &&
+    return f->lost_ms != 0 &&
+           (may_be_former(x, at_ms, f) ? !f->restored : at_ms + REPLAY_CLOCKS_MS >= f->safe_ms) &&
            (f->left_ms == 0 || (x->flags & SHADOW_TAKEN) != 0 ||
             at_ms + REPLAY_CLOCKS_MS < f->left_ms) &&
            x->since_ms <= f->lost_ms + (x->side == SIDE_OWN ? 0 : REPLAY_LATE_MS) &&
@@ -68,10 +75,18 @@ enum replay_step replay_plan(const struct shadow *x, const struct note *n,
     if (!is_cut_off && !is_missing(x, n, f)) {
         return REPLAY_SKIP;
     }
+    bool is_delivered = n->outcome > OUTCOME_DEFERRED;
+    bool is_former = (is_delivered || !shadow_waits(x)) &&
+                     may_be_former(x, is_delivered ? n->at_ms : x->state_ms, f);
+    /* The present owner may have the message as another one of its recipients. */
+    if (is_former && (f->vacant || x->notes_n > 1)) {
+        return REPLAY_HOLD;
+    }
     if (f->absent && n->outcome == OUTCOME_STORED) {
         return REPLAY_PARK;
     }
     return f->unsettled                                            ? REPLAY_WAIT
            : !is_cut_off && f->has_user && n->looks < REPLAY_LOOKS ? REPLAY_LOOK
+           : is_former                                             ? REPLAY_HOLD
                                                                    : REPLAY_SEND;
 }

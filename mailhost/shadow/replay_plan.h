@@ -25,14 +25,25 @@ struct replay_facts {
     uint64_t lost_ms; /* as in struct spool_user */
     uint64_t safe_ms;
     uint64_t left_ms;   /* since then, after that loss, another store is the home; 0: none is */
-    uint64_t former_ms; /* the name had another owner until then, and has one again; or 0 */
+    uint64_t former_ms; /* an account of this name ended then, and no rename leads on; or 0 */
+    bool vacant;        /* no open account has the name */
+    bool restored;      /* the home is there, and still has the mail of each owner */
     uint64_t heard_ms;  /* the partner was alive at that time; 0: not known */
     uint64_t now_ms;
 };
 
 /* LOOK searches the mailbox before a replay, and CHECK after it. A replay to an absent account
- * would bounce mail that was delivered long ago. So PARK keeps it, perhaps for years. */
-enum replay_step { REPLAY_SKIP, REPLAY_PARK, REPLAY_WAIT, REPLAY_CHECK, REPLAY_SEND, REPLAY_LOOK };
+ * would bounce mail that was delivered long ago. So PARK keeps it, perhaps for years. HOLD sends
+ * into the hold queue, because nobody knows who has the mailbox of that time now. */
+enum replay_step {
+    REPLAY_SKIP,
+    REPLAY_PARK,
+    REPLAY_WAIT,
+    REPLAY_CHECK,
+    REPLAY_SEND,
+    REPLAY_HOLD,
+    REPLAY_LOOK
+};
 
 /* For one recipient of the file. */
 enum replay_step replay_plan(const struct shadow *x, const struct note *n,

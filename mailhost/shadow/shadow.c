@@ -51,14 +51,16 @@ bool shadow_at_risk(const struct shadow *s, uint64_t safe_ms)
             (s->in_store || (s->state <= SHADOW_ENDED && s->notes_n == 0 && s->size > 0)));
 }
 
-enum shadow_fate shadow_fate(const struct shadow *s, uint64_t safe_ms, uint64_t now_ms)
+enum shadow_fate shadow_fate(const struct shadow *s, uint64_t counted_ms, uint64_t safe_ms,
+                             uint64_t now_ms)
 {
-    if (shadow_waits(s) || s->users > 0 || s->replays || (s->flags & SHADOW_GIVEN) != 0) {
+    if (shadow_waits(s) || s->users > 0 || s->replays || (s->flags & SHADOW_GIVEN) != 0 ||
+        counted_ms == UINT64_MAX) {
         return FATE_STAYS;
     }
     bool vanished = s->state == SHADOW_VANISHED && s->size > 0;
-    bool old = now_ms > s->state_ms + SHADOW_KEPT_MS;
-    if (!old && (vanished || safe_ms <= s->state_ms + SHADOW_SAFE_MS)) {
+    bool old = now_ms > counted_ms + SHADOW_KEPT_MS;
+    if (!old && (vanished || safe_ms <= counted_ms + SHADOW_SAFE_MS)) {
         bool last_copy =
             vanished && (s->notes_n > 0 || (s->flags & (SHADOW_ALARMS | SHADOW_WAS_HELD)) != 0);
         return last_copy || (s->flags & SHADOW_TAKEN) != 0 ? FATE_STAYS : FATE_MAY_GO;

@@ -44,23 +44,25 @@ struct note {
     char *address;
     uint64_t at_ms;
     uint8_t outcome;
-    bool told;    /* to the partner */
-    bool in_file; /* this and the rest are for replay.h */
+    bool told;        /* to the partner */
+    bool in_file;     /* this and the rest are for replay.h */
+    bool awaits_name; /* the account is renamed, and its new name is not enabled */
     uint8_t looks, checks_left;
     struct home_user *named; /* by the address */
     struct home_user *user;  /* who has that mailbox now, after a rename */
-    uint64_t renamed_ms;     /* when the last of its former names ended; or 0 */
+    uint64_t renamed_ms;     /* since when the account has the name of `user`; 0: always */
 };
 
 /* The notes on the disk have these flags. */
 enum shadow_flag {
-    SHADOW_MIRRORED = 1,  /* the partner has its file */
-    SHADOW_LISTED = 2,    /* a list of the queue has had it */
-    SHADOW_ALARMS = 4,    /* it has vanished, and was accepted for certain */
-    SHADOW_TAKEN = 8,     /* this host has taken it over from the partner */
-    SHADOW_COPIED = 16,   /* the trace has the step TRACE_COPIED */
-    SHADOW_WAS_HELD = 32, /* it was on hold when it was last in the queue */
-    SHADOW_GIVEN = 64     /* the partner has taken it over, and may not have replayed it yet */
+    SHADOW_MIRRORED = 1,   /* the partner has its file */
+    SHADOW_LISTED = 2,     /* a list of the queue has had it */
+    SHADOW_ALARMS = 4,     /* it has vanished, and was accepted for certain */
+    SHADOW_TAKEN = 8,      /* this host has taken it over from the partner */
+    SHADOW_COPIED = 16,    /* the trace has the step TRACE_COPIED */
+    SHADOW_WAS_HELD = 32,  /* it was on hold when it was last in the queue */
+    SHADOW_GIVEN = 64,     /* the partner has taken it over, and may not have replayed it yet */
+    SHADOW_OWNERLESS = 128 /* REPLAY_HOLD has made it */
 };
 
 struct shadow {
@@ -111,6 +113,9 @@ enum shadow_fate {
     FATE_LOSES_FILE,
     FATE_GOES
 };
-enum shadow_fate shadow_fate(const struct shadow *s, uint64_t safe_ms, uint64_t now_ms);
+/* counted_ms: only a safe time after that covers the message. UINT64_MAX: none does, because the
+ * mail of an absent account is not copied. */
+enum shadow_fate shadow_fate(const struct shadow *s, uint64_t counted_ms, uint64_t safe_ms,
+                             uint64_t now_ms);
 
 #endif

@@ -348,7 +348,7 @@ struct count {
 };
 
 struct counts {
-    struct count unprotected, vanished[SIDES];
+    struct count unprotected, ownerless, vanished[SIDES];
     uint64_t unshadowed, unsent;
     uint64_t untaken; /* mail that waits at the partner */
 };
@@ -370,6 +370,9 @@ static struct counts count_all(const struct shadows *s)
                         (x->size > 0 || x->notes_n > 0 || x->failed != OK || x->seen != 0);
         if ((x->flags & (SHADOW_ALARMS | SHADOW_TAKEN)) == SHADOW_ALARMS) {
             count(&c.vanished[x->side], x);
+        }
+        if ((x->flags & SHADOW_OWNERLESS) != 0 && x->state == SHADOW_HELD) {
+            count(&c.ownerless, x);
         }
         c.untaken += x->side == SIDE_PARTNER && shadow_waits(x) && x->size > 0 &&
                      (x->flags & SHADOW_TAKEN) == 0;
@@ -444,6 +447,9 @@ static void say_problems(struct shadows *s, const struct counts *c)
                 (struct problem_facts){r->failed_id[0] != '\0' ? CAUSE_REFUSED : CAUSE_NONE,
                                        {r->failed_id, r->failed_why},
                                        {r->left}});
+    const char *held = c->ownerless.n > 0 ? c->ownerless.oldest->id : "";
+    set_problem(s, PROBLEM_REPLAY, "held", c->ownerless.n > 0,
+                (struct problem_facts){CAUSE_FORMER, {held}, {c->ownerless.n}});
     set_problem(s, PROBLEM_EMERGENCY, "", wall_ms() < s->emergency_until_ms,
                 (struct problem_facts){.numbers = {s->emergency_until_ms}});
 }
@@ -475,6 +481,11 @@ static void sum_up(struct shadows *s, const struct counts *c)
     m->replays_left = s->replay.left;
     m->replays_total = s->replay.total;
     s->unsent = c->unsent;
+}
+
+static uint64_t counted_ms(struct spool *spool, struct shadow *x)
+{
+    return replay_counted_ms(&container_of(spool, struct shadows, spool)->replay, x);
 }
 
 static void pass(struct shadows *s)
@@ -535,6 +546,7 @@ enum status shadows_open(struct shadows *s, struct error *e)
     door_init(&s->capture.slow_door, s->config->helper, DOOR_LIST_S);
     s->spool.loop = &s->loop->uv;
     s->spool.config = s->config;
+    s->spool.counted_ms = counted_ms;
     return spool_open(&s->spool, e);
 }
 

@@ -369,15 +369,26 @@ static void measure_disk(struct spool *s)
     }
 }
 
+static bool goes(const struct spool *s, enum shadow_fate fate)
+{
+    return fate != FATE_STAYS && (fate != FATE_MAY_GO || is_tight(s));
+}
+
+/* The accounts of a shadow are looked up only if its own time would change something. */
 static bool sweep_one(struct spool *s, struct shadow *x, uint64_t now_ms)
 {
-    enum shadow_fate fate = shadow_fate(x, s->safe_ms, now_ms);
-    if (x->state == SHADOW_ENDED && x->in_store && x->state_ms < s->safe_ms &&
-        (x->flags & (SHADOW_COPIED | SHADOW_TAKEN)) == 0) {
+    bool seems_copied = x->state == SHADOW_ENDED && x->in_store && x->state_ms < s->safe_ms &&
+                        (x->flags & (SHADOW_COPIED | SHADOW_TAKEN)) == 0;
+    if (!seems_copied && !goes(s, shadow_fate(x, x->state_ms, s->safe_ms, now_ms))) {
+        return false;
+    }
+    uint64_t counted_ms = s->counted_ms(s, x);
+    enum shadow_fate fate = shadow_fate(x, counted_ms, s->safe_ms, now_ms);
+    if (seems_copied && counted_ms < s->safe_ms) {
         spool_flag(s, x, SHADOW_COPIED, true);
         spool_trace(s, x, TRACE_COPIED, "", "");
     }
-    if (fate == FATE_STAYS || (fate == FATE_MAY_GO && !is_tight(s))) {
+    if (!goes(s, fate)) {
         return false;
     }
     if (shadow_at_risk(x, s->safe_ms) && x->state_ms > s->evicted_ms) {

@@ -48,6 +48,7 @@ struct spool {
     /* Set by the owner before; borrowed. */
     uv_loop_t *loop;
     const struct feed_config *config;
+    uint64_t (*counted_ms)(struct spool *s, struct shadow *x); /* as in shadow_fate() */
 
     struct spool_head head;
     uint64_t safe_ms; /* of both stores; the owner keeps it up to date */

@@ -9,6 +9,7 @@ import pytest
 
 from lib import shadows
 from lib.dovecot import with_indexes_apart
+from lib.lab import run
 from lib.wait import eventually
 
 USERS = [f"user{n}@beijing.test" for n in range(6)]
@@ -147,8 +148,14 @@ def test_the_copy_of_an_ended_account_is_kept_and_expires(sites, beijing, shangh
 
     print("One command takes several users out of the record.")
     remove(sites, *USERS[4:])
+    shutil.rmtree(beijing.dovecot.home(USERS[5]))
+    wait_until(sites, USERS[5], "ended")
+    wait_for_sweeps(beijing)
     cluster.change("user remove 'user[45]@*'", confirm="'user[45]@*'")
-    eventually(lambda: [row["user"] for row in cluster.ask("user list")["users"]], USERS[:4])
+    wait_until(sites, USERS[4], "absent")  # it still has its mail
+    wait_for_sweeps(beijing)
+    assert [row["user"] for row in cluster.ask("user list")["users"]] == USERS[:5]
+    assert "never reported" not in cluster.ctl("report lost-site beijing", code=None).stdout
 
 
 @pytest.mark.seconds(30)
@@ -225,6 +232,8 @@ def test_status_counts_each_disabled_account_without_a_whole_copy(sites, beijing
         ledger.client(connected).appends_in(imap)
     eventually(lambda: without_copy(cluster), equals=3)
     assert not re.search("two sites|: 0 messages", cluster.details())
+    refused = cluster.ctl(f"user remove {behind} --confirm {behind} --reason test", code=None)
+    assert refused.returncode != 0 and "one site only" in refused.stdout + refused.stderr
 
     print("A switchover leaves these accounts where their mail is. The advice cures them.")
     cluster.ctl("switchover beijing --old-host-is-off test --confirm beijing --reason test")
@@ -297,7 +306,42 @@ def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijin
     eventually(cluster.says_all_mail_is_twice)
 
 
-@pytest.mark.seconds(70)
+@pytest.mark.seconds(50)
+def test_a_script_may_rename_faster_than_a_feed_looks(sites, beijing, shanghai, cluster, ledger):
+    """Two names are swapped, and a third one goes to an older account. A copy is no rename."""
+    def copy_of(user):
+        return (shanghai.dovecot.home(user) / "Maildir").stat().st_ino
+
+    heir, left, right, model, victim, leaver = USERS
+    start(sites, ledger)
+    names = {heir: leaver, left: right, right: left}
+    copies = {name: copy_of(user) for user, name in names.items()}
+    home = beijing.dovecot.home
+    beijing.feed.freeze()
+    for user in (leaver, victim):
+        eventually(lambda: shutil.rmtree(home(user)), equals=None)
+    run("cp", "-a", home(model), home(victim))
+    for user, name in ((heir, leaver), (left, "spare"), (right, left), ("spare", right)):
+        home(user).rename(home(name))
+    for site in sites:
+        site.dovecot.users.remove(heir)
+        site.dovecot.write_users()
+    beijing.feed.thaw()
+    sites.wait_until_equal(*copies)
+    assert {name: copy_of(name) for name in copies} == copies
+    assert [path.parts[-3] for path in ended(shanghai)] == [leaver]
+    cluster.change(f"undelete {leaver} --since 1h --moved", confirm=leaver)
+    eventually(lambda: cluster.ask(f"home show {leaver}")["repair"], equals=None)
+    for user, name in names.items():
+        assert set(ledger.client(name).reads(at=beijing)) == ledger.client(user).accepted
+
+    print("By mistake the user database gives one user the directory of another. No account ends.")
+    beijing.dovecot.set_userdb_fields(left, f"userdb_home={home(model)}")
+    eventually(lambda: "another person's" in cluster.screen(f"home show {left}"))
+    assert copy_of(left) == copies[left]
+
+
+@pytest.mark.seconds(130)
 def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, beijing, shanghai,
                                                                          cluster, ledger):
     """Release 1.0.0 left the copy of each removed account in its place."""
@@ -307,21 +351,37 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
     def orphans():
         return sorted(int(n) for n in re.findall(r"(\d+) mail director", cluster.details()))
 
-    dormant, *left = (f"{name}@beijing.test" for name in "dormant idle same busy late next".split())
-    idle, same, busy, late, hired = left
+    def only_there():
+        return [site["messages_only_there"] for site in cluster.ask("status")["rpo"]["sites"]]
+
+    dormant, *left = (f"{name}@beijing.test"
+                      for name in "dormant idle same busy late next wed early last".split())
+    idle, same, busy, late, hired, wed, early, last = left
     put_file(dormant, beijing)
     for user in left:
         put_file(user, shanghai)
+    uids = shanghai.dovecot.home(hired) / "Maildir/dovecot-uidlist"
+    uids.write_text(f"3 V{2**30} N1 G0100000000000040{'1' * 16}\n")  # a GUID of 2004
+    shutil.chown(uids, uids.parent.stat().st_uid)
     sites.start(*USERS, format="maildir", mode="manual")
+    for user in USERS[2:4]:  # these accounts are much older than the copies that were left
+        beijing.dovecot.adm(f"mailbox update -u {user} --uid-validity {2**30} INBOX")
     for user in USERS:
+        assert 0 not in only_there()
         ledger.client(user).appends(at=beijing)
-    eventually(orphans, equals=[1, 5])
+    eventually(orphans, equals=[1, 8])
     eventually(cluster.says_all_mail_is_twice)
-    assert "MQ-COPY-ORPHANS" in cluster.screen("status")
-    assert cluster.screen("status -v").count("besides the directories of no account") == 2
+    assert re.search(r"MQ-COPY-ORPHANS.* mail-beijing \w+ 6 \? ", cluster.screen("status"))
+    assert cluster.screen("status -v").count("besides any directories of no account") == 2
+    assert only_there() == [None, None]
+
+    run("cp", "-a", shanghai.dovecot.home(hired), cluster.lab.dir / "moved")  # as to a new disk
+    shanghai.dovecot.replace_home(hired, cluster.lab.dir / "moved")
 
     print("An account that was disabled comes back. New people get two of the old names.")
-    add(sites, dormant, idle)
+    with shanghai.feed.crashes_in_rename(idle) as notes:  # the record has the doubt by then
+        add(sites, dormant, idle)
+        eventually(notes, equals=2)
     assert eventually(lambda: [ledger.client(idle).reads(at=shanghai)]) == [[]]
     eventually(lambda: "another person's" in cluster.screen(f"home show {idle}"))
     cluster.change(f"held release {idle}", confirm=idle)
@@ -338,20 +398,42 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
     assert len(ledger.client(same).reads(at=beijing)) == 2
     assert "MQ-FEED-INBOX-REPLACED" not in cluster.findings()
     assert "new person" in cluster.screen("repair beijing --plan")
-    eventually(orphans, equals=[2])
+    eventually(orphans, equals=[5])
+
+    print("Three accounts are renamed to old names. The copy of another one lacks its new name.")
+    renamed = {USERS[0]: wed, USERS[1]: "married@beijing.test", USERS[2]: early, USERS[3]: last}
+    sites.wait_until_equal(*renamed)
+    remove(sites, *renamed)
+    for user, name in renamed.items():
+        beijing.dovecot.home(user).rename(beijing.dovecot.home(name))
+    married = renamed[USERS[1]]
+    beijing.dovecot.add_user(married)
+    add(sites, early, last)
+    for user in renamed:
+        wait_until(sites, user, "ended")
+    for user in (early, last):
+        eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
+    eventually(lambda: cluster.ask(f"home show {married}")["stores"][0]["messages"], equals=1)
 
     print("No failover of the store opens old mail, also for a name that comes after the fire.")
     beijing.burn()
+    shanghai.dovecot.add_user(married)
+    cluster.change(f"held release {early}", confirm=early)
     cluster.change("failover beijing --old-host-is-off burnt --no-wait", confirm="beijing")
     eventually(lambda: len(ledger.client(dormant).reads(at=shanghai)), equals=1)
     eventually(lambda: set(ledger.client(idle).reads(at=shanghai)), ledger.client(idle).accepted)
     eventually(lambda: "former owner" in cluster.findings()["MQ-HOME-WAITS"]["text"])
     assert not ledger.client(busy).logs_in(shanghai)
-    for user in (late, hired):
+    for user in (late, hired, wed):
         shanghai.dovecot.add_user(user)
+    for user in (late, hired, wed):
         eventually(lambda: "failover --user" in cluster.screen(f"home show {user}"))
         assert not ledger.client(user).logs_in(shanghai)
-    cluster.change(f"held release {hired}", confirm=hired)
+    for user in (hired, wed, last):
+        cluster.change(f"held release {user}", confirm=user)
+    for user, name in renamed.items():
+        client = ledger.client(name)
+        eventually(lambda: set(client.reads(at=shanghai)), equals=ledger.client(user).accepted)
     assert eventually(lambda: [ledger.client(hired).reads(at=shanghai)]) == [[]]
     cluster.change(f"failover --user {late} --old-host-is-off burnt", confirm=late)
     eventually(lambda: len(ledger.client(late).reads(at=shanghai)), equals=1)

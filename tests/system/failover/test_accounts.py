@@ -3,15 +3,19 @@
 The administrator changes the user database, and the directories of the host that has the mail.
 No person ever sees another one's mail, and `status` counts only the people who have an account.
 """
+import contextlib
+import fcntl
 import itertools
+import os
 import re
 import shutil
 import time
+from pathlib import Path
 
 import pytest
 
 from lib import routing, shadows
-from lib.lab import run
+from lib.lab import run, with_clock
 from lib.ordinary import dovecot as ordinary
 from lib.ordinary.accounts import Accounts
 from lib.ordinary.traits import POSTMASTER, WORKING
@@ -40,7 +44,7 @@ class Office:
 
         self.sites, self.ledger, self.cluster = sites, ledger, sites.cluster
         self.database = Accounts(self.cluster.lab.dir / "accounts.db")
-        self.names = set(users)
+        self.names, self.deletes_held_mail = set(users), False
         for user in users:
             self.database.add(user)
         for site in sites:
@@ -72,28 +76,54 @@ class Office:
         client.user = to
         self.enables(client)
 
+    def moves_directory(self, client, to):
+        """The account is disabled, and stays so."""
+        home = self.sites.beijing.dovecot.home
+        eventually(lambda: home(client.user).rename(home(to)))
+        self.database.change("UPDATE mailbox SET email = ? WHERE email = ?", to, client.user)
+        client.user = to
+
+    def lets_days_pass(self):
+        """Only Shanghai's shadows and kept mail notice that."""
+        feed = self.sites.shanghai.feed
+        for wrapper in ((*with_clock("+3d"), "FAKETIME_DONT_FAKE_MONOTONIC=1"), ()):
+            feed.stop()
+            feed.start(wrapper)
+            feed.wait_for_sweeps(2 if wrapper else 1)
+        eventually(self.sites.stage, equals="armed")
+
     def hires(self, user):
         self.database.add(user)
         self.names.add(user)
         return self.ledger.client(user)
 
-    def gets_uncopied_mail(self, user):
-        """Shanghai's shadow knows of the delivery. Returns what shadows.stop_copying() does."""
-        beijing, client = self.sites.beijing, self.ledger.client(user)
-        copy_again = shadows.stop_copying(user, to=self.sites.shanghai)
-        [last] = client.gets_mail(at=beijing)
-        eventually(lambda: last in client.reads(at=beijing))
+    def gets_uncopied_mail(self, *users):
+        """Shanghai's shadows know of the deliveries. Returns the function that lets copies work."""
+        beijing = self.sites.beijing
+        ends = [shadows.stop_copying(user, to=self.sites.shanghai) for user in users]
+        for client in map(self.ledger.client, users):
+            [last] = client.gets_mail(at=beijing)
+            eventually(lambda: last in client.reads(at=beijing))
+            eventually(lambda: f"to=<{client.user}>" in beijing.postfix.log())
         delivered = time.time()
-        eventually(lambda: f"to=<{user}>" in beijing.postfix.log() and time.time() > delivered + 3)
-        return copy_again
+        eventually(lambda: time.time() > delivered + 3)
+        return lambda: [end() for end in ends]
 
     def wait_until(self, user, account):
         """A feed needs one sweep to see a change."""
         __tracebackhide__ = True
         eventually(lambda: self.cluster.ask(f"home show {user}")["account"], equals=account)
 
+    def _tidy(self):
+        """A host that returns brings shadows of ended accounts, which then go on hold."""
+        postfix = self.sites.shanghai.postfix
+        for each in postfix.queue() if self.deletes_held_mail else []:
+            if each["queue_name"] == "hold":
+                postfix.tool("postsuper", "-d", each["queue_id"])
+
     def users_in_status(self):
         """No change of an account is an alarm."""
+        self._tidy()
         status = self.cluster.answer("status")
         red = {each["id"] for each in status["messages"] if each["severity"] == "red"}
         if red - OF_A_FIRE - {"NO_QUORUM", "NO_LEADER"}:
@@ -118,9 +148,23 @@ class Office:
 
     def all_is_copied(self):
         self.sites.wait_until_equal(*self.names)
-        eventually(self.cluster.says_all_mail_is_twice)
+        eventually(lambda: self._tidy() or self.cluster.says_all_mail_is_twice())
         shadows.wait_until_protected(self.cluster)
         eventually(self.sites.stage, equals="armed")
+
+
+@contextlib.contextmanager
+def looks_wait(site):
+    """No look at an account ends meanwhile. Gives a function that says whether one has begun."""
+    notes = os.open(site.dovecot.kept / ".accounts", os.O_RDONLY)
+    fcntl.flock(notes, fcntl.LOCK_EX)
+    yield lambda: re.search(rf"-> FLOCK .*:{os.fstat(notes).st_ino} ",
+                            Path("/proc/locks").read_text())
+    os.close(notes)
+
+
+def saves_held_mail(site, queue_id, user):
+    site.dovecot.adm(f"save -u {user}", input=site.postfix.tool("postcat", "-bhq", queue_id))
 
 
 def ended(site, user):
@@ -261,8 +305,9 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     beijing.dovecot.home(archived).rename(beijing.dovecot.home("archive"))
     office.disables(uncopied)
     office.wait_until(uncopied, "absent")
-    shutil.rmtree(shanghai.dovecot.home(uncopied))  # as after a new disk
-    (shanghai.dovecot.kept / ".accounts" / uncopied).unlink()
+    with looks_wait(shanghai):  # as after a new disk
+        shutil.rmtree(shanghai.dovecot.home(uncopied))
+        (shanghai.dovecot.kept / ".accounts" / uncopied).unlink()
     left_over = lab.dir / "left-over"  # release 1.0.0 kept the copy of a removed account
     run("cp", "-a", shanghai.dovecot.home(CHEN), left_over)
     shanghai.dovecot.replace_home(reused, left_over)
@@ -291,6 +336,10 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     assert "held release" in cluster.screen(f"failover --user {given} --plan")
     cluster.change(f"held release {given}", confirm=given)
     cluster.change(f"failover --user {damaged} --old-host-is-off burnt", confirm=damaged)
+    [first] = eventually(lambda: [each["queue_id"] for each in shanghai.postfix.queue()
+                                  if each["queue_name"] == "hold"])
+    saves_held_mail(shanghai, first, given)  # it came before the doubt
+    shanghai.postfix.tool("postsuper", "-d", first)
     for client in (ledger.client(given), ledger.client(damaged)):
         eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted)
 
@@ -329,13 +378,15 @@ def test_status_says_that_public_folders_need_their_user(ordinary, cluster):
     assert not cluster.says_all_mail_is_twice()
 
 
-@pytest.mark.seconds(80)
+@pytest.mark.seconds(180)
 def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai, cluster, ledger,
                                                         full):
-    """Each one has mail without a copy. Anna moves to the domain of the other site.
+    """Each one has mail without a copy.
 
-    Her directory has its new name before the fire. Boris is renamed before his replay.
+    Anna moves to the domain of the other site, and a second Anna leaves that name, too. Both
+    directories have their new names before the fire. Boris is renamed before his replay.
     """
+    second_name = f"second-{ANNA}"
     names = {ANNA: "anna@shanghai.test", BORIS: f"new-{BORIS}"}
     stay = [f"stays{n}@beijing.test" for n in range(3)]
     office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, *stay])
@@ -345,9 +396,21 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     anna = office.disables(ANNA)
     office.wait_until(ANNA, "absent")
     copy_again()
-    eventually(lambda: beijing.dovecot.home(ANNA).rename(beijing.dovecot.home(names[ANNA])))
+    office.moves_directory(anna, to=names[ANNA])
     eventually(lambda: f"for the new name: {ANNA}" in cluster.details())
-    beijing.feed.wait_for_sweeps(2)  # the safe time passes her message
+
+    print("The second Anna comes and goes.")
+    second = office.hires(ANNA)
+    eventually(lambda: second.appends(at=beijing))
+    office.wait_until(ANNA, "open")
+    sites.wait_until_equal(ANNA)
+    eventually(lambda: len(list(shanghai.dovecot.kept.glob(".accounts/.????????*"))), equals=7)
+    copy_again = office.gets_uncopied_mail(ANNA)
+    office.disables(ANNA)
+    office.wait_until(ANNA, "absent")
+    copy_again()
+    office.moves_directory(second, to=second_name)
+    eventually(lambda: len(ended(shanghai, ANNA)), equals=2)
     copy_again = office.gets_uncopied_mail(BORIS)
 
     beijing.burn()
@@ -358,17 +421,232 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     shadows.wait_until_replayed(shanghai)
 
     print("New people get the old names, and then the new names are enabled.")
+    office.wait_until(BORIS, "ended")
+    office.database.change("UPDATE mailbox SET email = ? WHERE email = ?", names[BORIS], BORIS)
     for user in (ANNA, BORIS):
-        office.wait_until(user, "ended")
-        office.database.change("UPDATE mailbox SET email = ? WHERE email = ?", names[user], user)
         office.hires(user)
     office.all_is_well(at=shanghai)
-    for client in (anna, boris):
-        client.user = names[client.user]
-        office.enables(client)
+    boris.user = names[BORIS]
+    with shanghai.feed.crashes_in_rename(shanghai.dovecot.home(anna.user)) as renames:
+        for client in (anna, boris, second):
+            office.enables(client)
+        eventually(renames)
     office.all_is_well(at=shanghai)
     assert office.outside.arrivals == []  # no bounce
 
     beijing.come_back()
     office.all_is_copied()
     assert ledger.doubled(shanghai) == []
+
+
+@pytest.mark.seconds(150)
+def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beijing, shanghai,
+                                                                     cluster, ledger, full):
+    """A script is faster than the sweeps. Two other names are removed from the record."""
+    def name(local):
+        return f"{local}@beijing.test"
+
+    def deliver(*clients):
+        for client in clients:
+            [last] = client.gets_mail(at=beijing)
+            eventually(lambda: last in client.reads(at=beijing))
+
+    def differences_after_release(*clients):
+        """Dovecot gives an INBOX a new GUID, too, if it was open during the swap."""
+        for user in (client.user for client in clients):
+            if "another person's" in cluster.screen(f"home show {user}"):
+                cluster.change(f"held release {user}", confirm=user)
+        return sites.differences(*(client.user for client in clients))
+
+    def held():
+        return {each["queue_id"]: re.search(
+            r"\d+@ledger\.test", shanghai.postfix.tool("postcat", "-hq", each["queue_id"]))[0]
+            for each in shanghai.postfix.queue() if each["queue_name"] == "hold"}
+
+    users = [name(local) for local in "left right heir leaver dormant gone".split()]
+    stay = [name(f"stays{n}") for n in range(4)]
+    office = Office(sites, ledger, full, [*users, CHEN, *stay])
+    for site in sites:  # the helpers have noted where the mail is
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=11)
+    left, right, heir, leaver = map(ledger.client, users[:4])
+    dormant, gone = users[4:]
+    office.disables(dormant)
+    office.deletes(gone, at=beijing)
+    office.wait_until(dormant, "absent")
+    eventually(lambda: ended(shanghai, gone))
+    beijing.feed.wait_for_sweeps(2)
+    for user in (dormant, gone):
+        cluster.change(f"user remove {user}", confirm=user)
+
+    print("Two names are swapped. An older account is copied onto a third, as mv does to a disk.")
+    deliver(left, right, leaver)
+    sites.wait_until_equal(*users[:4])
+    for client in (left, right, heir):
+        office.disables(client.user)
+    for client, to in ((left, "spare"), (right, "left"), (left, "right")):
+        office.moves_directory(client, to=name(to))
+    office.deletes(leaver.user, at=beijing)
+    run("cp", "-aT", beijing.dovecot.home(heir.user), beijing.dovecot.home(leaver.user))
+    shutil.rmtree(beijing.dovecot.home(heir.user))
+    office.database.change("UPDATE mailbox SET email = ? WHERE email = ?", leaver.user, heir.user)
+    heir.user = leaver.user
+    for client in (left, right, heir):
+        office.enables(client)
+    deliver(left, right, heir)
+    eventually(lambda: differences_after_release(heir, left, right), equals=[])
+    office.wait_until(dormant, "absent")
+    office.all_is_copied()
+    eventually(lambda: shadows.said_by(beijing)["replays_left"], equals=0)
+    eventually(beijing.postfix.queue, equals=[])
+    office.all_is_well(at=beijing)
+
+    print("Mail without a copy follows a quick rename onto a deleted name, through a fire.")
+    copy_again = office.gets_uncopied_mail(left.user)
+    old_name, ousted = left.user, stay[0]
+    before = set(left.accepted)
+    with looks_wait(shanghai):  # so it takes no mail for the new name
+        with looks_wait(beijing):
+            office.deletes(ousted, at=beijing)
+            office.renames(old_name, to=ousted, at=beijing)
+            deliver(left)
+            eventually(lambda: f"to=<{ousted}>" in beijing.postfix.log())
+            delivered = time.time()
+            eventually(lambda: time.time() > delivered + 2)
+        eventually(lambda: f"user={ousted} account=open" in beijing.feed.log())
+        office.wait_until(old_name, "ended")
+        eventually(lambda: "MQ-FEED-INBOX-REPLACED" not in cluster.findings())
+        beijing.burn()
+        copy_again()
+    [ownerless] = left.accepted - before
+    eventually(lambda: set(left.reads(at=shanghai)), equals=before, seconds=120)
+
+    print("No log says who got the last message. It waits on hold, also after a crash.")
+    eventually(lambda: ownerless in held().values())
+    eventually(lambda: shadows.said_by(shanghai)["replays_left"], equals=0)
+    waiting = held()
+    shanghai.feed.crash()
+    shanghai.feed.start()
+    shanghai.feed.wait_for_sweeps(1)
+    hint = eventually(lambda: re.search(r"on hold.*postcat -q (\w+)", cluster.details()))
+    assert hint[1] in waiting and held() == waiting
+    for queue_id, id in waiting.items():
+        if id == ownerless:
+            saves_held_mail(shanghai, queue_id, left.user)
+        shanghai.postfix.tool("postsuper", "-d", queue_id)
+    eventually(lambda: "MQ-SHADOW-REPLAY" not in cluster.findings())
+    office.all_is_well(at=shanghai)
+
+    print("New people get the names that were removed.")
+    office.deletes_held_mail = True
+    office.database.change("DELETE FROM mailbox WHERE email = ?", dormant)
+    shutil.rmtree(shanghai.dovecot.home(dormant))
+    office.wait_until(dormant, "ended")
+    for user in (dormant, gone):
+        office.hires(user)
+    shadows.wait_until_replayed(shanghai)
+    office.all_is_well(at=shanghai)
+    beijing.come_back()
+    eventually(lambda: ended(beijing, dormant))
+    office.all_is_well(at=beijing)
+
+
+@pytest.mark.seconds(170)
+def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shanghai, cluster,
+                                                            ledger, full):
+    """Each one has mail without a copy, and is disabled. The fire comes days later."""
+    def name(local):
+        return f"{local}@beijing.test"
+
+    users = [name(local) for local in "left right leaver heir undone twice".split()]
+    stay = [name(f"stays{n}") for n in range(3)]
+    office = Office(sites, ledger, full, [*users, CHEN, *stay])
+    for site in sites:  # the helpers have noted where the mail is
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=10)
+    copy_again = office.gets_uncopied_mail(*users)
+    left, right, leaver, heir, undone, twice = (office.disables(user) for user in users)
+    for user in users:
+        office.wait_until(user, "absent")
+    copy_again()
+
+    print("Two names are swapped, and a third is given away. No sweep sees a step between.")
+    beijing.feed.freeze()
+    for client, to in ((left, "spare"), (right, "left"), (left, "right")):
+        office.moves_directory(client, to=name(to))
+    shutil.rmtree(beijing.dovecot.home(leaver.user))
+    office.database.change("DELETE FROM mailbox WHERE email = ?", leaver.user)
+    for client, to in ((heir, "leaver"), (undone, "mistake"), (twice, "second")):
+        office.moves_directory(client, to=name(to))
+    beijing.feed.thaw()
+    for user in users:
+        office.wait_until(user, "ended")
+
+    print("One rename is taken back. Another account is disabled again before it has a copy.")
+    office.moves_directory(undone, to=name("undone"))
+    shanghai.dovecot.make_directory(shanghai.dovecot.home(twice.user))
+    copy_again = shadows.stop_copying(twice.user, to=shanghai)
+    office.enables(twice)
+    eventually(lambda: (beijing.dovecot.kept / ".accounts" / twice.user).exists())
+    office.disables(twice.user)
+    office.wait_until(twice.user, "absent")
+    copy_again()
+    office.lets_days_pass()
+
+    beijing.burn()
+    eventually(lambda: ledger.client(stay[0]).logs_in(shanghai), seconds=120)
+    for client in (left, right, heir, undone, twice):
+        office.enables(client)
+    office.all_is_well(at=shanghai)
+
+    print("New people get names under which Beijing still has renamed directories.")
+    office.deletes_held_mail = True
+    office.renames(right.user, to=name("third"), at=shanghai)
+    office.deletes(left.user, at=shanghai)
+    office.wait_until(left.user, "ended")
+    new = office.hires(left.user)
+    eventually(lambda: new.appends(at=shanghai))
+    office.wait_until(name("left"), "ended")
+    with contextlib.ExitStack() as crash:
+        with looks_wait(beijing) as has_begun:  # until strace is there
+            beijing.come_back()
+            eventually(has_begun)
+            renames = crash.enter_context(beijing.feed.crashes_in_rename(new.user, at="exit"))
+        eventually(lambda: renames() and not beijing.dovecot.home(new.user).exists())
+    sites.wait_until_equal(new.user)
+    late = office.hires(name("left"))
+    eventually(lambda: late.appends(at=shanghai))
+    office.all_is_copied()
+    doubled = {user for user, _ in ledger.doubled(shanghai)}
+    assert doubled <= {right.user}  # renamed after its replay, as docs/shadows.md says
+
+
+@pytest.mark.full_only
+@pytest.mark.seconds(250)
+def test_user_remove_costs_no_mail_in_a_second_fire(sites, beijing, shanghai, cluster, ledger,
+                                                    full):
+    """The record counts the generations of a removed user anew. Boris is removed too late."""
+    def is_reported_again(user):
+        return cluster.home_of(user) == "beijing" and cluster.ask(f"home show {user}")["stores"]
+
+    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, "stays@beijing.test"])
+    cluster.change("config set failover.interval_min 0s", confirm="failover.interval_min")
+    beijing.burn()
+    office.all_is_well(at=shanghai)
+    beijing.come_back()
+    office.all_is_copied()
+    cluster.change("failback beijing", confirm="beijing")
+    office.all_is_copied()
+
+    copy_again = office.gets_uncopied_mail(ANNA)
+    cluster.change(f"user remove {ANNA}", confirm=ANNA)
+    eventually(lambda: is_reported_again(ANNA))
+    beijing.feed.freeze()
+    cluster.change(f"user remove {BORIS}", confirm=BORIS)
+    beijing.burn()
+    copy_again()
+    anna = ledger.client(ANNA)
+    eventually(lambda: set(anna.reads(at=shanghai)), equals=anna.accepted, seconds=120)
+    assert BORIS in eventually(lambda: cluster.findings()["MQ-ROUTE-USER"])["text"]
+    hint = re.search(r"clusterctl (failover .*) --plan", cluster.screen(f"home show {BORIS}"))
+    cluster.change(f"{hint[1].replace('STORE', 'shanghai')} --old-host-is-off burnt", confirm=BORIS)
+    boris = ledger.client(BORIS)
+    eventually(lambda: set(boris.reads(at=shanghai)), equals=boris.accepted)

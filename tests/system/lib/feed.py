@@ -2,6 +2,8 @@
 
 Each start of the Dovecot runs `mailfeed configure` first.
 """
+import contextlib
+import itertools
 import re
 
 from lib.cluster import ini
@@ -41,10 +43,10 @@ class Feed(Process):
                 "--site", self.site_in_certificate, "--store", self.site,
                 "--ca", self.cluster.dir / "ca", "--out", self._certificate.parent)
 
-    def start(self):
+    def start(self, wrapper=()):
         self.issue_certificate()
         self._write_config()
-        self.spawn(self.ours("mailfeed"), self.config_file)
+        self.spawn(*wrapper, self.ours("mailfeed"), self.config_file)
 
     def configure(self, *options, code=0):
         """Runs `mailfeed configure`, and returns what it prints."""
@@ -70,11 +72,37 @@ class Feed(Process):
         """Sends kill -9 to the feed alone. Its helper must notice that by itself."""
         self.kill(children=False)
 
+    @contextlib.contextmanager
+    def crashes_in_rename(self, name, at="enter"):
+        """Each rename(2) of the helper with this name waits 5 s at its "enter" or "exit".
+
+        Gives a function that counts the renames which have begun. At the end all processes get
+        kill -9, and the feed starts again.
+        """
+        def below(pid):
+            children = run("pgrep", "-P", pid, code=None).stdout.split()
+            return [each for child in children for each in (child, *below(child))]
+
+        strace, calls = Process(self.lab, "strace"), "renameat,renameat2"
+        strace.spawn("strace", "-f", "--quiet=exit", "-P", name, "-e", f"trace={calls}",
+                     "--signal=none", "-e", f"inject={calls}:delay_{at}=5s",
+                     "-p", ",".join(below(self.pid)))
+        try:
+            eventually(lambda: "attached" in strace.log())
+            yield lambda: strace.log().count("renameat(")
+            self.freeze()
+            run("kill", "-9", *below(self.pid), code=None)
+        finally:
+            strace.kill()
+        self.kill()
+        self.start()
+
     def wait_for_sweeps(self, count):
-        def last_sweep():
-            return int((re.findall(r"event=feed\.status sweep=(\d+)", self.log()) or [0])[-1])
-        before = last_sweep()
-        eventually(lambda: last_sweep() >= before + count)
+        def sweeps():  # each start of the feed counts from 1
+            numbers = re.findall(r"event=feed\.status sweep=([1-9]\d*)", self.log())
+            return len(list(itertools.groupby(numbers)))
+        before = sweeps()
+        eventually(lambda: sweeps() >= before + count)
 
     def events(self, name):
         """Returns the lines of the log with this event."""

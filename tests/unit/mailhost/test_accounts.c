@@ -47,6 +47,9 @@ static void the_home_watches_the_mail_of_a_removed_user_and_tells_only_its_end(v
     CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .at_home = true)), ACCOUNTS_NOTHING);
     CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .has_mail = true)), ACCOUNTS_NOTHING);
     CHECK(!accounts_must_tell(FACTS(ABSENT, .forgotten = true, .at_home = true)));
+    CHECK(accounts_must_tell(FACTS(ABSENT, .forgotten = true, .at_home = true, .has_mail = true)));
+    CHECK(accounts_must_reread(FACTS(.recorded = ACCOUNT_ENDED)));
+    CHECK(!accounts_must_reread(FACTS(.recorded = ACCOUNT_ENDED, .missing = true)));
     CHECK(accounts_must_tell(
         FACTS(.looked = true, .found = ACCOUNT_ENDED, .forgotten = true, .at_home = true)));
 }
@@ -79,8 +82,28 @@ static void the_record_names_a_lost_inbox_until_the_home_has_it_again(void)
     CHECK(uuid_zero(&next));
 }
 
+static void each_renamed_account_of_a_name_keeps_its_own_heir(void)
+{
+    struct renames r = {0}, decoded;
+    uint8_t bytes[RENAMES_BYTES_MAX];
+    for (uint8_t i = 1; i <= RENAMES_MAX + 2; i++) { /* only the first one waits */
+        renames_put(&r, &(struct rename){{{i}}, i * 100u, i * 100u + 50, i, i == 1});
+    }
+    CHECK(renames_wait(&r) && r.n == RENAMES_MAX);
+    CHECK_EQ(renames_find_at(&r, 100)->heir, 1);
+    CHECK_EQ(renames_find_at(&r, 649)->heir, 6);
+    CHECK(renames_find_at(&r, 150) == NULL && renames_find_at(&r, 200) == NULL);
+    size_t size = renames_encode(&r, bytes);
+    CHECK(renames_decode((struct bytes){bytes, size}, &decoded));
+    CHECK(memcmp(&r, &decoded, sizeof(r)) == 0);
+    CHECK(!renames_decode((struct bytes){bytes, size - 1}, &decoded));
+    renames_put(&r, &(struct rename){{{1}}, 100, 150, 0, 0}); /* its directory has gone */
+    CHECK(!renames_wait(&r) && renames_find(&r, &(struct uuid){{1}}) == NULL);
+}
+
 CHECK_MAIN
 {
+    RUN(each_renamed_account_of_a_name_keeps_its_own_heir);
     RUN(an_open_account_gets_a_look_only_after_a_good_visit);
     RUN(each_store_watches_the_files_of_an_absent_account);
     RUN(only_the_home_tells_and_no_end_becomes_an_absence_again);

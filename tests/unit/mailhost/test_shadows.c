@@ -43,19 +43,21 @@ static void a_shadow_stays_until_both_stores_are_safe(void)
 {
     struct shadow x = {.size = 1, .state_ms = FIRE_MS};
     uint64_t past_ms = FIRE_MS + SHADOW_SAFE_MS + 1, old_ms = FIRE_MS + SHADOW_KEPT_MS + 1;
-    CHECK_EQ(shadow_fate(&x, old_ms, old_ms), FATE_STAYS);
+    CHECK_EQ(shadow_fate(&x, FIRE_MS, old_ms, old_ms), FATE_STAYS);
     x.state = SHADOW_ENDED;
-    CHECK_EQ(shadow_fate(&x, past_ms - 1, past_ms), FATE_MAY_GO);
-    CHECK_EQ(shadow_fate(&x, past_ms, past_ms), FATE_GOES);
-    CHECK_EQ(shadow_fate(&x, 0, old_ms), FATE_GOES);
+    CHECK_EQ(shadow_fate(&x, FIRE_MS, past_ms - 1, past_ms), FATE_MAY_GO);
+    CHECK_EQ(shadow_fate(&x, FIRE_MS, past_ms, past_ms), FATE_GOES);
+    CHECK_EQ(shadow_fate(&x, FIRE_MS, 0, old_ms), FATE_GOES);
+    CHECK_EQ(shadow_fate(&x, UINT64_MAX, old_ms, old_ms), FATE_STAYS); /* its account is absent */
+    CHECK_EQ(shadow_fate(&x, old_ms, old_ms + 1, old_ms + 1), FATE_MAY_GO); /* it has returned */
     x.replays = true;
-    CHECK_EQ(shadow_fate(&x, old_ms, old_ms), FATE_STAYS);
+    CHECK_EQ(shadow_fate(&x, FIRE_MS, old_ms, old_ms), FATE_STAYS);
     x = (struct shadow){
         .size = 1, .state = SHADOW_VANISHED, .flags = SHADOW_ALARMS, .state_ms = FIRE_MS};
-    CHECK_EQ(shadow_fate(&x, past_ms, past_ms), FATE_STAYS);
+    CHECK_EQ(shadow_fate(&x, FIRE_MS, past_ms, past_ms), FATE_STAYS);
     x = (struct shadow){
         .size = 1, .state = SHADOW_ENDED, .flags = SHADOW_TAKEN, .state_ms = FIRE_MS};
-    CHECK_EQ(shadow_fate(&x, past_ms, past_ms), FATE_LOSES_FILE);
+    CHECK_EQ(shadow_fate(&x, FIRE_MS, past_ms, past_ms), FATE_LOSES_FILE);
 }
 
 static void a_replay_skips_only_what_is_safe(void)
@@ -206,19 +208,30 @@ static void our_milter_becomes_the_last_one_of_each_service(void)
     CHECK(plans("non_smtpd_milters = $smtpd_milters, b\n", "", "non_smtpd_milters"));
 }
 
-static void mail_of_the_former_owner_of_a_name_is_not_replayed(void)
+static void mail_of_the_former_owner_of_a_name_is_searched_and_then_held(void)
 {
-    struct shadow x = {.side = SIDE_OWN, .state = SHADOW_ENDED, .since_ms = FIRE_MS - 9000};
-    struct replay_facts f = {.has_user = true, .lost_ms = FIRE_MS, .former_ms = FIRE_MS - 5000};
-    struct note n = {.outcome = OUTCOME_STORED, .at_ms = f.former_ms};
+    struct shadow x = {.state = SHADOW_ENDED, .since_ms = FIRE_MS - 9000, .notes_n = 2};
+    struct replay_facts f = {
+        .has_user = true, .lost_ms = FIRE_MS, .safe_ms = FIRE_MS, .former_ms = FIRE_MS - 1000};
+    struct note n = {.outcome = OUTCOME_STORED, .at_ms = x.since_ms};
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
+    x.notes_n = 1;
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_LOOK);
-    n.at_ms--;
+    n.looks = REPLAY_LOOKS;
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
+    n.at_ms = f.former_ms;
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SEND);
+    x.since_ms = f.former_ms - 2 * REPLAY_LATE_MS; /* the feed has noted the delivery late */
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
+    f.vacant = f.unsettled = true;
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
+    f.restored = true;
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
 }
 
 CHECK_MAIN
 {
-    RUN(mail_of_the_former_owner_of_a_name_is_not_replayed);
+    RUN(mail_of_the_former_owner_of_a_name_is_searched_and_then_held);
     RUN(require_accepts_with_two_shadows_or_when_it_may_be_alone);
     RUN(prefer_never_defers);
     RUN(a_shadow_stays_until_both_stores_are_safe);

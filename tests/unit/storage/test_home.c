@@ -908,6 +908,34 @@ static void only_an_order_that_names_the_user_opens_a_former_inbox(void)
     rig_close(&r);
 }
 
+static size_t successor_bytes(struct rig *r)
+{
+    Mq__QueryResult *result = mailboxes(r);
+    size_t size = result->home->successor.len;
+    mq__query_result__free_unpacked(result, NULL);
+    return size;
+}
+
+static void the_successor_of_an_account_lasts_until_the_next_end(void)
+{
+    struct rig r;
+    struct uuid inbox = {{7}};
+    Mq__Account end = {.state = ACCOUNT_ENDED, .ended_ms = 1, .unsure = true};
+    open_two(&r);
+    end.successor = (ProtobufCBinaryData){sizeof(inbox), inbox.bytes};
+    CHECK_OK(tell_home(&r, end));
+    CHECK_OK(tell(&r, "home", HOME_TELLS, ACCOUNT_OPEN, 1));
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_EQ(successor_bytes(&r), sizeof(inbox));
+    CHECK_OK(tell(&r, "copy", HOME_TELLS, ACCOUNT_ENDED, 2));
+    CHECK_EQ(successor_bytes(&r), 0);
+    Mq__QueryResult *result = mailboxes(&r);
+    CHECK_EQ(result->home->unsure_ms, 1); /* that outlives the next end */
+    mq__query_result__free_unpacked(result, NULL);
+    rig_close(&r);
+}
+
 static enum status claim(struct rig *r, const char *store, Mq__Claim facts)
 {
     RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
@@ -967,10 +995,14 @@ static void found_mail_is_doubted_only_if_the_home_lacks_it(void)
     mq__query_result__free_unpacked(user, NULL);
     CHECK_OK(finds(&r, "copy", inbox, false));
     CHECK_OK(finds(&r, "home", (struct uuid){{7}}, false));
-    CHECK_STR_EQ(noted(&r), "uncopied 0");
+    CHECK_OK(says(&r, "home", HOME_REPAIRS, 0));
+    CHECK_STR_EQ(noted(&r), "uncopied 0, repair");
     CHECK_OK(finds(&r, "copy", (struct uuid){{7}}, false));
     CHECK_STR_EQ(noted(&r), "inbox, uncopied 0");
     CHECK_STR_EQ(home(&r), "home 1");
+    CHECK_OK(tell_home(&r, (Mq__Account){.state = ACCOUNT_ENDED, .ended_ms = r.time_ms}));
+    CHECK_EQ(finds(&r, "copy", (struct uuid){{7}}, false), STATUS_PLAN_STALE); /* it comes late */
+    CHECK_STR_EQ(noted(&r), "uncopied 0");
     rig_close(&r);
 }
 
@@ -1399,6 +1431,7 @@ CHECK_MAIN
     RUN(the_row_of_an_absent_user_says_where_mail_lacks_its_copy);
     RUN(a_message_that_is_younger_than_the_last_report_has_no_copy);
     RUN(only_an_order_that_names_the_user_opens_a_former_inbox);
+    RUN(the_successor_of_an_account_lasts_until_the_next_end);
     RUN(a_new_name_begins_where_its_mail_is);
     RUN(the_new_name_of_a_renamed_account_never_begins_empty);
     RUN(found_mail_is_doubted_only_if_the_home_lacks_it);

@@ -1,4 +1,5 @@
 /* The end of a user: removed by an administrator, gone for a month, or known by another name. */
+#include "proto/states.h"
 #include "storage/apply.h"
 #include "tests/unit/storage/stores_rig.h"
 
@@ -155,6 +156,17 @@ static void a_user_without_mail_ends_after_a_month(void)
     rig_close(&r);
 }
 
+static void the_old_name_of_a_renamed_account_stays(void)
+{
+    for (uint64_t heir = 0; heir < 2; heir++) {
+        bool end;
+        struct owner_row row = {.left_ms = 1, .home.account = ACCOUNT_ENDED};
+        renames_put(&row.home.renames, &(struct rename){{{7}}, .ended_ms = 1, .heir = heir});
+        CHECK_OK(user_should_end(NULL, &row, 2 * USER_LEFT_MS, &end));
+        CHECK_EQ(end, heir == 0);
+    }
+}
+
 /* The user database does not know the user, so the deletions are held (visit.c). */
 static void held_mail_ends_after_a_month_only_if_its_feed_still_reports(void)
 {
@@ -277,6 +289,7 @@ CHECK_MAIN
     RUN(a_user_moves_only_if_the_feeds_can_report_all_again);
     RUN(a_removed_user_is_gone_with_all_mail_and_entries);
     RUN(a_user_without_mail_ends_after_a_month);
+    RUN(the_old_name_of_a_renamed_account_stays);
     RUN(held_mail_ends_after_a_month_only_if_its_feed_still_reports);
     RUN(a_renamed_user_keeps_mail_and_entries);
     RUN(a_shard_that_has_answered_a_leader_refuses_the_former_ones);

@@ -1,0 +1,219 @@
+#include "mailhost/helper/account_rename.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/text.h"
+#include "mailhost/helper/account_files.h"
+#include "mailhost/helper/kept.h"
+
+#define PLACE_TRIES 3u
+
+static bool has_same_shape(const struct account_note *a, const struct account_note *b)
+{
+    size_t n = strlen(a->places[0]), m = strlen(b->places[0]);
+    return a->places_n > 0 && a->places_n == b->places_n && a->owner == b->owner &&
+           strncmp(a->sign, a->places[0], n) == 0 && strncmp(b->sign, b->places[0], m) == 0 &&
+           strcmp(a->sign + n, b->sign + m) == 0;
+}
+
+/* The administrator may rename the directory once more, or move it back. Returns false if it has
+ * gone. The note then has its `sign` as `moved`, so nothing is searched again. */
+static bool find_moved(const char *user, int ended, struct account_note *n)
+{
+    if (account_identity(n->moved) == n->identity || account_mount(n->moved) != n->mount) {
+        return true;
+    }
+    if (strcmp(n->moved, n->sign) == 0) {
+        return false;
+    }
+    bool found = account_files_find(n, user);
+    if (!found) {
+        memcpy(n->moved, n->sign, sizeof(n->moved));
+    }
+    (void)account_note_write(ended, KEPT_ENDED_NOTE, n);
+    return found;
+}
+
+/* This store was the home when the directory was renamed, and another one has ended the rename. The
+ * new name may be another person's by now. So the directory becomes a copy under the former name,
+ * which only a home with its INBOX can claim. */
+static bool put_back(const char *former, int ended, struct account_note *n)
+{
+    char name[USER_NAME_MAX + 1], place[PATH_MAX];
+    if (account_identity(n->moved) != n->identity ||
+        !account_files_name(n, former, n->moved, name)) {
+        return true;
+    }
+    for (unsigned i = n->places_n; i-- > 0;) {
+        if (account_files_place(n->places[i], former, name, place) &&
+            !look_put_away(place, n->owner, ended, (char[]){(char)('0' + i), '\0'})) {
+            return false;
+        }
+    }
+    n->moved[0] = '\0';
+    return account_note_write(ended, KEPT_ENDED_NOTE, n);
+}
+
+/* The new name may have empty directories, also from a try that a crash has ended. Dovecot makes
+ * them again whenever it looks at the user. */
+static bool take_place(const struct look *l, int ended, unsigned i)
+{
+    char name[] = {(char)('0' + i), '\0'}, empty[48], beside[PATH_MAX] = "";
+    bool is_beside = readlinkat(ended, name, beside, sizeof(beside) - 1) > 0 &&
+                     strstr(beside, "/" KEPT_BESIDE) != NULL;
+    if (faccessat(ended, name, F_OK, 0) != 0) {
+        return true;
+    }
+    for (unsigned tries = 0; tries < PLACE_TRIES; tries++) {
+        text_format(empty, sizeof(empty), "empty-%s-%" PRIu64 "-%u", name,
+                    clock_wall_ms(&clock_system), tries);
+        if (look_put_away(l->now.places[i], l->now.owner, ended, empty) &&
+            renameat(ended, is_beside ? beside : name, AT_FDCWD, l->now.places[i]) == 0) {
+            return fsync(ended) == 0;
+        }
+    }
+    return false;
+}
+
+/* The mail comes last, so that no client finds it without its indexes. */
+static bool take_places(struct look *l, const struct account_note *former, bool lives, int ended)
+{
+    if (faccessat(ended, "0", F_OK, 0) != 0 && (!lives || account_note_has_gone(former))) {
+        return true;
+    }
+    if (!account_note_ask_places(l->dovecot, l->prefix, &l->now)) {
+        return false;
+    }
+    bool done = has_same_shape(former, &l->now);
+    for (unsigned i = former->places_n; done && i-- > 0;) {
+        done = (!lives || look_put_away(former->places[i], former->owner, ended,
+                                        (char[]){(char)('0' + i), '\0'})) &&
+               take_place(l, ended, i);
+    }
+    return done || doveadm_server_fail(l->dovecot, DSYNC_FAILED,
+                                       "cannot move the copy of the renamed account from %s or "
+                                       "%s/" KEPT_ENDED " to %s. Move it by hand",
+                                       former->places[0], l->dovecot->config->kept_directory,
+                                       l->now.places[0]);
+}
+
+/* The link changes last, so each step is repeated after a crash. */
+bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left)
+{
+    char name[USER_NAME_MAX + 1];
+    struct account_note former;
+    if (!(has_left ? look_find_name : look_find_other_name)(l, inbox, name)) {
+        return true;
+    }
+    account_note_read(l->notes, name, &former);
+    bool lives = former.state == NOTE_LIVES && uuid_equal(&former.inbox, inbox);
+    bool has_it = uuid_equal(&l->now.inbox, inbox), is_empty = true;
+    if (lives &&
+        (has_left ? strcmp(name, l->dovecot->user) == 0 : look_may_know(l->dovecot, name))) {
+        return true;
+    }
+    if (!has_it && (!look_ask_is_empty(l, &is_empty) || !is_empty)) {
+        return !is_empty;
+    }
+    int ended = look_open_ended(l, name, inbox, false);
+    if (!lives) {
+        account_note_read(ended, KEPT_ENDED_NOTE, &former);
+    }
+    (void)renameat2(lives ? l->top : ended, lives ? name : LOOK_ENDED_KEPT, l->top,
+                    l->dovecot->user, RENAME_NOREPLACE);
+    bool has_moved =
+        !has_it && !lives && former.moved[0] != '\0' && find_moved(name, ended, &former);
+    bool done = has_it || ((!has_moved || put_back(name, ended, &former) || look_cannot_note(l)) &&
+                           take_places(l, &former, lives, ended) &&
+                           account_note_ask_inbox(l->dovecot, &l->now));
+    close(ended);
+    if (done) {
+        look_note_name(l, inbox);
+    }
+    return done;
+}
+
+/* ---- a directory that was only renamed ---- */
+
+/* The look at the new name may come before that at the former one. */
+bool account_rename_give_up(struct look *l, const struct account_question *q)
+{
+    char former[USER_NAME_MAX + 1];
+    struct account_note n;
+    if (q->ended_ms == 0 || uuid_equal(&l->now.inbox, &l->noted.inbox) ||
+        !look_find_name(l, &l->now.inbox, former)) {
+        return true;
+    }
+    int ended = look_open_ended(l, former, &l->now.inbox, false);
+    account_note_read(ended, KEPT_ENDED_NOTE, &n);
+    bool done = n.moved[0] == '\0' || q->ended_ms <= n.absent_ms ||
+                !find_moved(former, ended, &n) ||
+                ((put_back(former, ended, &n) || look_cannot_note(l)) &&
+                 account_note_ask_inbox(l->dovecot, &l->now));
+    close(ended);
+    return done;
+}
+
+/* Until the new name is enabled, only the renamed directory shows it. A store that never had that
+ * directory knows that the rename is over when the new name has taken the copy. */
+static void judge_rename(const struct look *l, bool at_home, int ended, struct account_note *n,
+                         struct renames *r)
+{
+    char name[USER_NAME_MAX + 1];
+    const char *user = l->dovecot->user;
+    const struct rename *recorded = renames_find(r, &n->inbox);
+    bool has_moved = n->moved[0] != '\0';
+    bool is_new = recorded == NULL || (has_moved && n->absent_ms > recorded->ended_ms);
+    struct rename x = {.inbox = n->inbox, .since_ms = n->ended_ms, .ended_ms = n->absent_ms};
+    x = is_new ? x : *recorded;
+    bool is_back = l->noted.state == NOTE_LIVES && uuid_equal(&l->noted.inbox, &n->inbox);
+    if (is_back ? look_find_name(l, &n->inbox, name) : look_find_other_name(l, &n->inbox, name)) {
+        x.heir = hash_bytes(HASH_START, name, strlen(name));
+        x.waits = false;
+    } else if (has_moved && (is_new || x.waits)) {
+        x.waits = find_moved(user, ended, n);
+        bool has_name = x.waits && account_files_name(n, user, n->moved, name);
+        x.heir = has_name ? hash_bytes(HASH_START, name, strlen(name)) : 0;
+    } else if (has_moved && !at_home && find_moved(user, ended, n)) {
+        (void)put_back(user, ended, n);
+    }
+    if (x.ended_ms != 0 && !uuid_zero(&x.inbox)) {
+        renames_put(r, &x);
+    }
+}
+
+/* A disabled account may get its new name years later, so no copy of the name expires meanwhile.
+ * The retention begins anew when that ends. */
+struct renames account_rename_list(const struct look *l, const struct account_question *q)
+{
+    char path[PATH_MAX];
+    struct account_note n;
+    struct renames found = q->renames;
+    text_format(path, sizeof(path), KEPT_ENDED "/%s", l->dovecot->user);
+    DIR *d = l->notes >= 0 ? fdopendir(openat(l->top, path, LOOK_DIRECTORY | O_NOFOLLOW)) : NULL;
+    for (const struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
+        int ended =
+            e->d_name[0] != '.' ? openat(dirfd(d), e->d_name, LOOK_DIRECTORY | O_NOFOLLOW) : -1;
+        if (!q->forgotten && renames_wait(&q->renames)) {
+            (void)mknodat(ended, KEPT_HELD, S_IFREG | 0600, 0);
+        } else if (!q->forgotten) {
+            (void)unlinkat(ended, KEPT_HELD, 0);
+        }
+        if (strlen(e->d_name) < UUID_TEXT_SIZE) { /* it has not stepped aside */
+            account_note_read(ended, KEPT_ENDED_NOTE, &n);
+            judge_rename(l, q->at_home, ended, &n, &found);
+        }
+        close(ended);
+    }
+    if (d != NULL) {
+        closedir(d);
+    }
+    return found;
+}
