@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -37,10 +38,11 @@ static bool run(const struct feed_config *c, const char *program, const char *co
 }
 
 /* Returns a connection to our milter, or -1. */
-static int dial_milter_in(const char *queue)
+static int dial_milter(const char *queue)
 {
     struct sockaddr_un a = {AF_UNIX, DOOR_MILTER};
-    int fd = chdir(queue) == 0 ? socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1;
+    int fd =
+        queue != NULL && chdir(queue) == 0 ? socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0) : -1;
     if (fd >= 0 && connect(fd, (struct sockaddr *)&a, sizeof(a)) != 0) {
         close(fd);
         fd = -1;
@@ -48,17 +50,18 @@ static int dial_milter_in(const char *queue)
     return fd;
 }
 
-static int dial_milter(const struct feed_config *c)
+/* Returns `out`, or NULL if postconf fails. */
+static const char *find_queue(const struct feed_config *c, char out[PATH_MAX])
 {
     struct buffer b = {0};
-    int fd = -1;
-    if (postconf_run(c->postconf, postconf_first(c), WORDS("-hx", "queue_directory"), NULL, &b)) {
-        char *directory = (char *)b.data;
-        directory[strcspn(directory, "\n")] = '\0';
-        fd = dial_milter_in(directory);
+    bool found =
+        postconf_run(c->postconf, postconf_first(c), WORDS("-hx", "queue_directory"), NULL, &b);
+    if (found) {
+        const char *line = (const char *)b.data;
+        text_format(out, PATH_MAX, "%.*s", (int)strcspn(line, "\n"), line);
     }
     buffer_deinit(&b);
-    return fd;
+    return found ? out : NULL;
 }
 
 /* With c == NULL it only prints them. */
@@ -102,7 +105,9 @@ static enum status carry_out(const struct feed_config *c, enum shadow_mode wante
                              enum configure_mode mode, const struct buffer *changes,
                              struct error *e)
 {
-    int feed = wanted == SHADOWS_REQUIRE && mode != CONFIGURE_PRINT ? dial_milter(c) : -2;
+    char queue[PATH_MAX];
+    bool needs_feed = wanted == SHADOWS_REQUIRE && mode != CONFIGURE_PRINT;
+    int feed = needs_feed ? dial_milter(find_queue(c, queue)) : -2;
     if (mode != CONFIGURE_SHOWN) {
         printf("# For [postfix] shadow = %s, Postfix needs these commands%s%s:\n",
                words_shadow_mode(wanted), postconf_first(c) != NULL ? ", with -c " : "",
@@ -281,9 +286,11 @@ bool configure_wait(const struct feed_config *c, const char *queue)
 {
     uint64_t until_ms = clock_monotonic_ms(&clock_system) + SHADOWS_CLEAR_MS, now_ms;
     bool cleared = queue == NULL && c->shadow == SHADOWS_OFF;
+    char found[PATH_MAX];
     while (!cleared && (now_ms = clock_monotonic_ms(&clock_system)) < until_ms) {
         char answer[MILTER_SHORT_SIZE];
-        int fd = queue != NULL ? dial_milter_in(queue) : dial_milter(c);
+        queue = queue != NULL ? queue : find_queue(c, found);
+        int fd = dial_milter(queue);
         cleared = fd >= 0 && send(fd, MILTER_START, MILTER_SHORT_SIZE, MSG_NOSIGNAL) > 0 &&
                   poll(&(struct pollfd){fd, POLLIN, 0}, 1, (int)(until_ms - now_ms)) > 0 &&
                   read(fd, answer, sizeof(answer)) > 0;
