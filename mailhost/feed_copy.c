@@ -338,6 +338,15 @@ static bool is_settled(struct gate *g, const char *user, uint64_t ended_ms)
     return ended_ms == 0 || (u != NULL && homes_settled(u, ended_ms));
 }
 
+/* The home may begin a run before it has read the INBOX that has taken over the name. */
+static struct uuid inbox_at_home(struct gate *g, const char *user, struct uuid said)
+{
+    const struct home_user *u = homes_find(&((struct feed *)g->arg)->homes, user);
+    return u == NULL || u->account.doubted || uuid_zero(&u->account.successor)
+               ? said
+               : u->account.successor;
+}
+
 /* The other site may see a new user some seconds before we do. So the next sweep begins early. A
  * partner that names strangers gets one such sweep in an interval. */
 static bool reads_users(struct feed *f)
@@ -754,6 +763,7 @@ void feed_copy_start(struct feed *f)
     f->gate.refilled = on_refilled;
     f->gate.reported = is_reported;
     f->gate.settled = is_settled;
+    f->gate.inbox_at_home = inbox_at_home;
     f->gate.arg = f->readback.arg = f;
     f->gate.promises = promises;
     start_moves(f);

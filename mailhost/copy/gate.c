@@ -323,9 +323,9 @@ static void on_offered(void *arg, const struct deletion *message)
 static void open_dovecot(struct gate_session *s, enum mail_way way)
 {
     const struct feed_config *c = s->gate->config;
-    struct dsync_mailbox m = way == MAIL_REFILL
-                                 ? s->scan.mailbox
-                                 : (struct dsync_mailbox){.guid = s->probe, .source = s->inbox};
+    struct dsync_mailbox m = {.guid = s->probe,
+                              .source = s->gate->inbox_at_home(s->gate, s->user, s->inbox)};
+    m = way == MAIL_REFILL ? s->scan.mailbox : m;
     s->gate->name_here(s->gate, m.name);
     if (way > MAIL_REFILL) { /* this store sends */
         struct bytes own = s->gate->unreadable(s->gate, s->user);

@@ -59,6 +59,8 @@ struct gate {
     bool (*reported)(struct gate *g, const char *user);
     /* As homes_settled(). */
     bool (*settled)(struct gate *g, const char *user, uint64_t ended_ms);
+    /* The GUID of the INBOX that a run brings. said: as the home has it in its BEGIN. */
+    struct uuid (*inbox_at_home)(struct gate *g, const char *user, struct uuid said);
     /* The messages of this store that Dovecot cannot read, as deletion_filter_rules has them. */
     struct bytes (*unreadable)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */

@@ -14,6 +14,8 @@
 #include "mailhost/helper/account_rename.h"
 #include "mailhost/helper/kept.h"
 
+#define OTHER_END_MS 60000u
+
 /* ---- the end ---- */
 
 /* Moves the kept mail of the noted account out of the way, and with `places` also its copy. */
@@ -365,11 +367,24 @@ bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct 
     return l.noted.state == NOTE_LIVES && access(l.noted.sign, F_OK) == 0;
 }
 
+/* In a swap the two names end one after the other. A run between the two ends would copy all mail
+ * again. The wait has a limit, because the other name lives on after a `cp` of its directory. */
+static bool waits_for_other_end(struct look *l, const struct uuid *inbox)
+{
+    char name[USER_NAME_MAX + 1];
+    bool is_empty;
+    return clock_wall_ms(&clock_system) < l->noted.ended_ms + OTHER_END_MS &&
+           look_find_other_name(l, inbox, name) && look_ask_is_empty(l, &is_empty) && is_empty &&
+           !doveadm_server_fail(l->dovecot, DSYNC_FAILED,
+                                "the copy of this account still has the name %s", name);
+}
+
 /* Most runs have no work here, and do not wait for the lock. */
-void account_prepare(struct doveadm_server *s, const struct dsync_order *o)
+bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
     static struct look l;
     char name[USER_NAME_MAX + 1];
+    bool waits = false;
     look_open(&l, s, o);
     account_note_read(l.notes, s->user, &l.noted);
     if ((l.noted.state == NOTE_RETIRED || look_find_other_name(&l, &o->mailbox.source, name)) &&
@@ -377,6 +392,8 @@ void account_prepare(struct doveadm_server *s, const struct dsync_order *o)
         account_note_read(l.notes, s->user, &l.noted);
         welcome(&l);
         (void)account_rename_follow(&l, &o->mailbox.source, false);
+        waits = waits_for_other_end(&l, &o->mailbox.source);
     }
     look_close(&l);
+    return !waits;
 }

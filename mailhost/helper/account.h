@@ -26,9 +26,9 @@
 /* DSYNC_ACCOUNT */
 bool account_look(struct doveadm_server *s, const struct dsync_order *o,
                   struct account_answer *out);
-/* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX. After a failure
- * the run copies all mail again. */
-void account_prepare(struct doveadm_server *s, const struct dsync_order *o);
+/* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX. false: the run
+ * must wait. If the copy cannot be renamed, the run copies all mail again. */
+bool account_prepare(struct doveadm_server *s, const struct dsync_order *o);
 /* For `mailfeed erase`: is the noted mail of s->user still there? The results may be empty. */
 bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox);
 

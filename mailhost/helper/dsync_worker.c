@@ -227,8 +227,8 @@ static bool run_copy(struct worker *w, const struct dsync_order *o)
     if (probe.text[0] != '\0') {
         return doveadm_server_fail(s, DSYNC_SAME_STORAGE, "both hosts see the same folders");
     }
-    if (o->task == DSYNC_COPY) {
-        account_prepare(s, o);
+    if (o->task == DSYNC_COPY && !account_prepare(s, o)) {
+        return false;
     }
     (void)kept_prepare(s, NULL); /* dsync moves a message that has the UID of another one */
     snprintf(user, sizeof(user), "-u%s", o->user);

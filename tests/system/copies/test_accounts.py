@@ -318,11 +318,10 @@ def test_a_script_may_rename_faster_than_a_feed_looks(sites, beijing, shanghai, 
     copies = {name: copy_of(user) for user, name in names.items()}
     home = beijing.dovecot.home
     beijing.feed.freeze()
-    for user in (leaver, victim):
-        eventually(lambda: shutil.rmtree(home(user)), equals=None)
-    run("cp", "-a", home(model), home(victim))
-    for user, name in ((heir, leaver), (left, "spare"), (right, left), ("spare", right)):
-        home(user).rename(home(name))
+    run("cp", "-a", home(model), home("spare"))
+    for user, name in (("spare", victim), (heir, leaver), (left, "spare"), (right, left),
+                       ("spare", right)):
+        beijing.dovecot.replace_home(name, home(user))
     for site in sites:
         site.dovecot.users.remove(heir)
         site.dovecot.write_users()
