@@ -1,5 +1,6 @@
 """Which programs of a test run with sanitizers. A sanitized one needs twice the processor time."""
 from pathlib import Path
+from random import Random
 
 NODE, FEED, GUARD, CTL = "mailquorumd", "mailfeed", "mailguard", "clusterctl"
 ALL = (NODE, FEED, GUARD, CTL)
@@ -11,6 +12,11 @@ OF_AREA = {"cluster": (NODE, CTL), "core": (NODE,), "members": (NODE, CTL), "sec
 # These have the code of that program inside.
 RELATIVES = {NODE: ("mq-replay", "next", "poisoned", "snapshot_install"),
              FEED: ("dsync_join", "dsync_joint")}
+
+
+def draw(area: str, random: Random) -> tuple[str, ...]:
+    """The tests of an area run much the same code, so one in three has sanitizers."""
+    return OF_AREA.get(area, ALL) if random.randrange(3) == 0 else ()
 
 
 def mix(directory: Path, plain: Path, sanitized: Path, programs: tuple[str, ...]) -> Path:

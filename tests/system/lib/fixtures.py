@@ -27,7 +27,7 @@ def lab(request, build, full, seed, network):
               has_own_network=network.is_own())
     if not full:
         mark = request.node.get_closest_marker("sanitized")
-        programs = mark.args if mark else builds.OF_AREA.get(request.path.parent.name, builds.ALL)
+        programs = mark.args if mark else builds.draw(request.path.parent.name, lab.random)
         lab.build = builds.mix(lab.dir / "build", build.release, build.asan, programs)
         lab.make_small()
     failed_before = request.session.testsfailed
