@@ -15,10 +15,8 @@ PACKAGES = ("dovecot-imapd,dovecot-pop3d,dovecot-lmtpd,dovecot-sieve,dovecot-man
             "dash,coreutils")  # for the commands in /etc/aliases
 PROGRAMS = ("/usr/sbin/dovecot", "/usr/bin/doveadm", "/usr/bin/doveconf",
             "/usr/lib/postfix/sbin/master")
-STAMP = hashlib.sha256(repr((PACKAGES, PROGRAMS)).encode()).hexdigest()
-WRAPPER = """#!/bin/sh
-exec unshare -m sh -c 'mount --bind {usr} /usr && exec {program} "$@"' - "$@"
-"""
+WRAPPER = Path(__file__).with_suffix(".c")
+STAMP = hashlib.sha256(repr((PACKAGES, PROGRAMS, WRAPPER.read_text())).encode()).hexdigest()
 
 
 def programs():
@@ -56,8 +54,8 @@ def _unpack():
                     "trixie", root, f"deb {mirror} trixie main"], check=True)
     wrappers.mkdir()
     for program in PROGRAMS:
-        wrapper = wrappers / Path(program).name
-        wrapper.write_text(WRAPPER.format(usr=root / "usr", program=program))
-        wrapper.chmod(0o755)
+        subprocess.run(["gcc", "-static", "-D_GNU_SOURCE", f'-DUSR="{root}/usr"',
+                        f'-DPROGRAM="{program}"', WRAPPER, "-o", wrappers / Path(program).name],
+                       check=True)
     (wrappers / STAMP).touch()
     wrappers.rename(DIR / "bin")  # the last step, so that a half-done run starts again

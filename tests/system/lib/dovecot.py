@@ -32,10 +32,20 @@ runs_with_these_files() {{
         [ ! -e "$file" ] || [ $started -nt "$file" ] || return
     done
 }}
+show_config() {{
+    answer="{dir}/run/answer {version} $*"
+    export DUMP_CAPABILITY=1 # or doveconf starts managesieve, which starts doveconf
+    runs_with_these_files 2>/dev/null || exec {doveconf} -c "$config" "$@"
+    if ! [ "$answer" -nt $started ]; then
+        text=$({doveconf} -c "$config" "$@") || exit
+        printf '%s\\n' "$text" >"$answer.$$" && mv "$answer.$$" "$answer"
+    fi
+    exec cat "$answer"
+}}
 take_short_way() {{
     while [ "$1" = -o ] || [ "$1" = -f ]; do shift 2; done
     case $1 in
-        config) shift; exec {doveconf} -c "$config" "$@" ;;
+        config) shift; show_config "$@" ;;
         mailbox|fetch|search|save|flags|expunge|user|who)
             runs_with_these_files 2>/dev/null && config=$socket ;;
     esac
@@ -101,15 +111,17 @@ class Dovecot(Process):
         """Returns a doveadm that needs less processor time, if `is_quick`.
 
         With -c FILE each doveadm runs doveconf first. This one asks the running Dovecot for the
-        settings, and hands `doveadm config` straight to doveconf. Rare commands read the file,
-        because some cannot use the socket: `exec` starts another program, `import` gives up root.
+        settings. It hands `doveadm config` straight to doveconf, and keeps the answer until a file
+        changes. Rare commands read the file, because some cannot use the socket: `exec` starts
+        another program, `import` gives up root.
         """
         if not self.is_quick:
             return self.program("doveadm")
         script = self.dir / f"doveadm-{self.version}"
         if not script.exists():
             script.write_text(QUICK_DOVEADM.format(dir=self.dir, doveadm=self.program("doveadm"),
-                                                   doveconf=self.program("doveconf")))
+                                                   doveconf=self.program("doveconf"),
+                                                   version=self.version))
             script.chmod(0o755)
         return script
 

@@ -3,6 +3,7 @@
 A test may change `settings` (main.cf) and `services` (master.cf) before the start.
 """
 import json
+import os
 import re
 import shutil
 
@@ -99,6 +100,7 @@ class Postfix(Process):
             self._files = files
             for name, text in files.items():
                 (self.config_dir / name).write_text(text)
+                os.utime(self.config_dir / name, (0, 0))  # Postfix waits while main.cf is new
             self.configure()
         # `postfix start` would detach the master, and the lab could not be sure of its pid.
         master = self.tool("postconf", "-h", "daemon_directory").strip() + "/master"
