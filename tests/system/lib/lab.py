@@ -72,7 +72,7 @@ class Lab:
         """The small size shares the processors with other tests, so its idle programs do less."""
         self.is_small = True
         # Tests with routing change mail through clients, which cause hints.
-        self.sweep_interval, self.routed_sweep_interval = "4s", "10s"
+        self.sweep_interval, self.routed_sweep_interval = "5s", "12s"
         self.node_settings = {"raft.segment_bytes": "4MB"}  # a node starts by writing two of them
 
     def program(self, name, machine="admin"):

@@ -109,6 +109,8 @@ class Sites:
         """
         link = None if delay_ms is None else self.link
         lab = self.cluster.lab
+        if lab.is_small:  # these tests are not about the nodes
+            settings = {"raft.heartbeat": "200ms"} | (settings or {})
         self.cluster.create(nodes or (THREE_NODES if lab.is_small else FIVE_NODES), settings, link)
         ways = list(zip(self, itertools.cycle((self.shanghai, self.beijing))))
         if link:  # a store has one address, so with three sites both senders share a route

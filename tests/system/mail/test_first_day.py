@@ -75,7 +75,8 @@ class Host:
         with self.config_file.open("a") as config:
             config.write(ini({
                 "feed.user": "daemon", "dovecot.config": self.store.config_file,
-                "dovecot.doveadm": self.store.program("doveadm"), "dovecot.sweep_interval": "2s",
+                "dovecot.doveadm": self.store.program("doveadm"),
+                "dovecot.sweep_interval": self.feed.lab.sweep_interval,
                 "postfix.config_directories": self.postfix.config_dir, "postfix.interval": "1s",
                 "postfix.postqueue": self.postfix.postqueue}))
         self.start_feed()
