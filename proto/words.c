@@ -579,10 +579,11 @@ static const struct problem_row {
      "%u {message waits|messages wait} for the replay. That of %n has failed: %n",
      "check that Postfix runs on that host, and " CONFIGURE ". The feed tries again"},
     {PROBLEM_REPLAY, CAUSE_FORMER,
-     "%u delivered {message is|messages are} on hold, because the recipient's account has "
+     "%u delivered {message is|messages are} held, because the recipient's account has "
      "ended since",
      "if the lost host will return with its disk, wait for the originals. Else see on that host "
-     "whose mail it is: postcat -q %n. MQ-SHADOW-REPLAY in messages.md has the next steps"},
+     "whose mail it is: less %n/ownerless/*.eml. MQ-SHADOW-REPLAY in messages.md has the next "
+     "steps"},
     {PROBLEM_PARTNER_QUEUE, CAUSE_NONE,
      "%u accepted {message waits|messages wait} in the queue at store %n, whose host is silent",
      "if that host is off and stays away, let this one deliver the mail: clusterctl queue takeover "

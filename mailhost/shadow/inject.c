@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "mailhost/helper/received.h"
+#include "mailhost/shadow/ownerless.h"
 #include "mailhost/shadow/postfix_setup.h"
 #include "mailhost/shadow/queue_file.h"
 #include "mailhost/shadow/spool_file.h"
@@ -112,15 +113,22 @@ static int compare(const void *a, const void *b)
     return strcmp(a, b);
 }
 
+/* NULL: this recipient is not wanted, or has been accepted. */
+static struct inject_recipient *find_wanted(struct inject *j, const struct queue_recipient *r)
+{
+    char address[SHADOW_ADDRESS_SIZE];
+    shadow_address(r->address, false, address);
+    struct inject_recipient *wanted =
+        bsearch(address, j->recipients, j->recipients_n, sizeof(*wanted), compare);
+    return wanted != NULL && !wanted->accepted ? wanted : NULL;
+}
+
 static bool name_recipient(struct session *s, const struct queue_recipient *r)
 {
     static const char *const events[] = {"NEVER", "SUCCESS", "FAILURE", "DELAY"};
-    char address[SHADOW_ADDRESS_SIZE];
     const char *before = " NOTIFY=";
-    shadow_address(r->address, false, address);
-    struct inject_recipient *wanted =
-        bsearch(address, s->job->recipients, s->job->recipients_n, sizeof(*wanted), compare);
-    if (wanted == NULL || wanted->accepted) {
+    struct inject_recipient *wanted = find_wanted(s->job, r);
+    if (wanted == NULL) {
         return false;
     }
     put(s, "RCPT TO:");
@@ -174,6 +182,21 @@ static void converse(struct session *s, const struct queue_file *f, struct bytes
     talk_send(&s->talk, "QUIT\r\n");
 }
 
+static void put_aside(struct inject *j, const struct queue_file *f, struct bytes text)
+{
+    j->answered = true;
+    for (size_t i = 0; i < f->recipients_n && !*j->canceled; i++) {
+        struct inject_recipient *to = find_wanted(j, &f->recipients[i]);
+        enum status s = to != NULL ? ownerless_write(j->state, j->id, i, to->address, text) : OK;
+        if (s != OK) {
+            snprintf(j->why, sizeof(j->why), "its file in " OWNERLESS " cannot be written: %s",
+                     status_text(s));
+        } else if (to != NULL) {
+            j->queued = to->accepted = true;
+        }
+    }
+}
+
 void inject_run(struct inject *j)
 {
     struct session s = {.job = j, .talk = {.canceled = j->canceled}};
@@ -186,6 +209,8 @@ void inject_run(struct inject *j)
     }
     if (status != OK) {
         snprintf(j->why, sizeof(j->why), "its shadow cannot be read: %s", status_text(status));
+    } else if (j->ownerless) {
+        put_aside(j, &file, (struct bytes){text.data, text.size});
     } else if (door_ask(j->door, DOOR_DIAL, "", &s.talk.fd) != OK) {
         snprintf(j->why, sizeof(j->why), "Postfix does not listen at " DOOR_REPLAY);
     } else {

@@ -2,7 +2,8 @@
  * so it runs in a thread.
  *
  * It keeps the sender and the parameters of DSN (RFC 3461), and sends the text by BDAT (RFC 3030).
- * XFORWARD puts the old queue ID into the log. The name in EHLO asks for a hold or a filter. */
+ * XFORWARD puts the old queue ID into the log. The name in EHLO asks for a hold or a filter.
+ * Mail without an owner goes into files instead (ownerless.h). */
 #ifndef MQ_MAILHOST_SHADOW_INJECT_H
 #define MQ_MAILHOST_SHADOW_INJECT_H
 
@@ -21,10 +22,10 @@ struct inject_recipient {
 struct inject {
     /* The question. */
     struct door *door;
-    int directory;
+    int directory, state; /* of the spool, and of the feed */
     struct spool_name name;
     const char *id;
-    bool held;
+    bool held, ownerless;
     struct inject_recipient *recipients; /* sorted */
     size_t recipients_n;
     const atomic_bool *canceled;

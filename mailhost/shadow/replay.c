@@ -198,7 +198,7 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
 
 /* The log does not say which recipient has led to an address that the file lacks. So if the message
  * may be missing there, each recipient that stayed on this host gets it again. An alias may lead to
- * any name, so its mail goes on hold if any has got another owner since. */
+ * any name, so its mail is held if any has got another owner since. */
 static enum replay_step step_of(struct replay *r, const struct shadow *x, struct note *n)
 {
     if (!n->in_file) {
@@ -577,15 +577,11 @@ static void on_injected(uv_work_t *w, int canceled)
                        j->new_id);
         }
     }
-    if (j->queued) {
+    if (j->queued && j->ownerless) {
+        spool_trace(r->spool, x, TRACE_HELD, "", "");
+        log_warn("event=replay.held message=MQ-SHADOW-REPLAY id=%s", x->id);
+    } else if (j->queued) {
         memcpy(r->queued[r->queued_n++], j->new_id, QUEUE_ID_SIZE);
-    }
-    struct shadow *held = j->new_id[0] != '\0' && l->step == REPLAY_HOLD
-                              ? spool_add(r->spool, SIDE_OWN, j->new_id)
-                              : NULL;
-    if (held != NULL) {
-        spool_flag(r->spool, held, SHADOW_OWNERLESS, true);
-        log_warn("event=replay.held message=MQ-SHADOW-REPLAY id=%s as=%s", x->id, held->id);
     }
     if (!j->queued || j->why[0] != '\0') {
         say_failure(r, x, j->why);
@@ -606,9 +602,11 @@ static void begin_lane(struct replay *r, struct replay_lane *l, struct shadow *x
     struct inject *j = &l->inject;
     *j = (struct inject){.door = r->door,
                          .directory = r->spool->directory,
+                         .state = r->spool->config->state,
                          .name = spool_name(x),
                          .id = x->id,
-                         .held = step == REPLAY_HOLD || (x->flags & SHADOW_WAS_HELD) != 0,
+                         .held = (x->flags & SHADOW_WAS_HELD) != 0,
+                         .ownerless = step == REPLAY_HOLD,
                          .recipients = calloc(x->notes_n, sizeof(*j->recipients)),
                          .canceled = &r->canceled};
     if (j->recipients == NULL) {
@@ -622,7 +620,6 @@ static void begin_lane(struct replay *r, struct replay_lane *l, struct shadow *x
         }
     }
     l->shadow = x;
-    l->step = step;
     x->writes = true;
     x->users++;
     r->running++;

@@ -36,7 +36,6 @@ struct replay_lane {
     uint64_t line;         /* of the notes */
     uv_work_t work;
     struct inject inject;
-    enum replay_step step; /* SEND or HOLD */
 };
 
 struct replay_looker {

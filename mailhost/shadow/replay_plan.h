@@ -33,8 +33,8 @@ struct replay_facts {
 };
 
 /* LOOK searches the mailbox before a replay, and CHECK after it. A replay to an absent account
- * would bounce mail that was delivered long ago. So PARK keeps it, perhaps for years. HOLD sends
- * into the hold queue, because nobody knows who has the mailbox of that time now. */
+ * would bounce mail that was delivered long ago. So PARK keeps it, perhaps for years. HOLD writes
+ * a file (ownerless.h), because nobody knows who has the mailbox of that time now. */
 enum replay_step {
     REPLAY_SKIP,
     REPLAY_PARK,

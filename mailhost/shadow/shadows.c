@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/must.h"
+#include "mailhost/shadow/ownerless.h"
 #include "proto/net/loop.h"
 
 #define DEFERRAL  "451 4.3.0 The message cannot be stored at two sites now, try again later"
@@ -348,8 +349,8 @@ struct count {
 };
 
 struct counts {
-    struct count unprotected, ownerless, vanished[SIDES];
-    uint64_t unshadowed, unsent;
+    struct count unprotected, vanished[SIDES];
+    uint64_t unshadowed, unsent, ownerless;
     uint64_t untaken; /* mail that waits at the partner */
 };
 
@@ -362,7 +363,7 @@ static void count(struct count *c, const struct shadow *x)
 /* A hold may be logged long before its message is accepted. */
 static struct counts count_all(const struct shadows *s)
 {
-    struct counts c = {0};
+    struct counts c = {.ownerless = ownerless_count(s->config->state)};
     list_each(at, &s->spool.all)
     {
         const struct shadow *x = container_of(at, struct shadow, link);
@@ -370,9 +371,6 @@ static struct counts count_all(const struct shadows *s)
                         (x->size > 0 || x->notes_n > 0 || x->failed != OK || x->seen != 0);
         if ((x->flags & (SHADOW_ALARMS | SHADOW_TAKEN)) == SHADOW_ALARMS) {
             count(&c.vanished[x->side], x);
-        }
-        if ((x->flags & SHADOW_OWNERLESS) != 0 && x->state == SHADOW_HELD) {
-            count(&c.ownerless, x);
         }
         c.untaken += x->side == SIDE_PARTNER && shadow_waits(x) && x->size > 0 &&
                      (x->flags & SHADOW_TAKEN) == 0;
@@ -447,9 +445,8 @@ static void say_problems(struct shadows *s, const struct counts *c)
                 (struct problem_facts){r->failed_id[0] != '\0' ? CAUSE_REFUSED : CAUSE_NONE,
                                        {r->failed_id, r->failed_why},
                                        {r->left}});
-    const char *held = c->ownerless.n > 0 ? c->ownerless.oldest->id : "";
-    set_problem(s, PROBLEM_REPLAY, "held", c->ownerless.n > 0,
-                (struct problem_facts){CAUSE_FORMER, {held}, {c->ownerless.n}});
+    set_problem(s, PROBLEM_REPLAY, "held", c->ownerless > 0,
+                (struct problem_facts){CAUSE_FORMER, {directory}, {c->ownerless}});
     set_problem(s, PROBLEM_EMERGENCY, "", wall_ms() < s->emergency_until_ms,
                 (struct problem_facts){.numbers = {s->emergency_until_ms}});
 }
@@ -471,7 +468,7 @@ static void sum_up(struct shadows *s, const struct counts *c)
     m->mode = (uint32_t)s->config->shadow;
     m->paired = !wants_to_be_alone(s) && mirror_has_told(&s->mirror, s->mirror.whole_word);
     m->trusts_partner = s->intake.complete;
-    m->unprotected = c->unprotected.n + c->vanished[SIDE_PARTNER].n + s->replay.left;
+    m->unprotected = c->unprotected.n + c->vanished[SIDE_PARTNER].n + s->replay.left + c->ownerless;
     m->unshadowed = c->unshadowed;
     m->protected_ms = s->mirror.protected_ms = known ? known_ms : 0;
     m->own = spool->files[SIDE_OWN];

@@ -115,11 +115,9 @@ class Office:
         eventually(lambda: self.cluster.ask(f"home show {user}")["account"], equals=account)
 
     def _tidy(self):
-        """A host that returns brings shadows of ended accounts, which then go on hold."""
-        postfix = self.sites.shanghai.postfix
-        for each in postfix.queue() if self.deletes_held_mail else []:
-            if each["queue_name"] == "hold":
-                postfix.tool("postsuper", "-d", each["queue_id"])
+        """A host that returns brings shadows of ended accounts, which are then held."""
+        for file in held_mail(self.sites.shanghai) if self.deletes_held_mail else []:
+            file.unlink()
 
     def users_in_status(self):
         """No change of an account is an alarm."""
@@ -163,8 +161,12 @@ def looks_wait(site):
     os.close(notes)
 
 
-def saves_held_mail(site, queue_id, user):
-    site.dovecot.adm(f"save -u {user}", input=site.postfix.tool("postcat", "-bhq", queue_id))
+def held_mail(site):
+    return list(site.feed.settings["feed.state_directory"].glob("ownerless/*.eml"))
+
+
+def saves_held_mail(site, file, user):
+    site.dovecot.adm(f"save -u {user}", input=file.read_text())
 
 
 def ended(site, user):
@@ -336,10 +338,9 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     assert "held release" in cluster.screen(f"failover --user {given} --plan")
     cluster.change(f"held release {given}", confirm=given)
     cluster.change(f"failover --user {damaged} --old-host-is-off burnt", confirm=damaged)
-    [first] = eventually(lambda: [each["queue_id"] for each in shanghai.postfix.queue()
-                                  if each["queue_name"] == "hold"])
+    [first] = eventually(lambda: held_mail(shanghai))
     saves_held_mail(shanghai, first, given)  # it came before the doubt
-    shanghai.postfix.tool("postsuper", "-d", first)
+    first.unlink()
     for client in (ledger.client(given), ledger.client(damaged)):
         eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted)
 
@@ -459,9 +460,8 @@ def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beij
         return sites.differences(*(client.user for client in clients))
 
     def held():
-        return {each["queue_id"]: re.search(
-            r"\d+@ledger\.test", shanghai.postfix.tool("postcat", "-hq", each["queue_id"]))[0]
-            for each in shanghai.postfix.queue() if each["queue_name"] == "hold"}
+        return {file: re.search(r"\d+@ledger\.test", file.read_text())[0]
+                for file in held_mail(shanghai)}
 
     users = [name(local) for local in "left right heir leaver dormant gone".split()]
     stay = [name(f"stays{n}") for n in range(4)]
@@ -520,19 +520,22 @@ def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beij
     [ownerless] = left.accepted - before
     eventually(lambda: set(left.reads(at=shanghai)), equals=before, seconds=120)
 
-    print("No log says who got the last message. It waits on hold, also after a crash.")
+    print("No log says who got the last message. It waits outside Postfix, also after a crash.")
     eventually(lambda: ownerless in held().values())
     eventually(lambda: shadows.said_by(shanghai)["replays_left"], equals=0)
     waiting = held()
     shanghai.feed.crash()
     shanghai.feed.start()
     shanghai.feed.wait_for_sweeps(1)
-    hint = eventually(lambda: re.search(r"on hold.*postcat -q (\w+)", cluster.details()))
-    assert hint[1] in waiting and held() == waiting
-    for queue_id, id in waiting.items():
+    hint = eventually(lambda: re.search(r"held.*less (\S+)/\*\.eml", cluster.details()))
+    assert {file.parent for file in waiting} == {Path(hint[1])} and held() == waiting
+    assert shadows.said_by(shanghai)["unprotected"] >= len(waiting)
+    eventually(shanghai.postfix.queue, equals=[])  # `postsuper -H ALL` has nothing to release
+    for file, id in waiting.items():
         if id == ownerless:
-            saves_held_mail(shanghai, queue_id, left.user)
-        shanghai.postfix.tool("postsuper", "-d", queue_id)
+            assert file.read_text().startswith(f"Delivered-To: {left.user}\n")
+            saves_held_mail(shanghai, file, left.user)
+        file.unlink()
     eventually(lambda: "MQ-SHADOW-REPLAY" not in cluster.findings())
     office.all_is_well(at=shanghai)
 
