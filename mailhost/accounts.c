@@ -224,6 +224,22 @@ static void search(struct accounts *a)
 
 /* ---- looks ---- */
 
+/* The INBOX has had another name here. After a `cp` both names have it, and it identifies neither.
+ * After a rename the copy waits for the end of that name, so its look comes next. */
+static void follow_other_name(struct accounts *a, struct home_user *u)
+{
+    const struct account_answer *found = &u->account.found;
+    struct home_user *other = homes_find_heir(a->homes, found->other);
+    u->account.twin = found->has_twin ? found->inbox : (struct uuid){0};
+    if (other != NULL && found->has_twin) {
+        other->account.twin = found->inbox;
+    } else if (other != NULL && is_at_home(a, other) && other->account.recorded == ACCOUNT_OPEN &&
+               (other->account.looked_ms == 0 ||
+                uuid_equal(&other->account.found.inbox, &found->inbox))) {
+        accounts_doubt(a, other);
+    }
+}
+
 /* A user database that lists nobody is an accident, and the visits hold the mail. A user whom the
  * record has forgotten needs a home first. The end follows when the record has that. */
 static void on_looked(struct dsync *d)
@@ -258,9 +274,13 @@ static void on_looked(struct dsync *d)
     u->account.visited = a->inbox;
     u->account.was_replaced = a->question.replaced;
     u->account.was_renamed = renames_wait(&a->question.renames);
-    u->account.was_sought |= uuid_equal(&a->question.inbox, &u->account.sought);
+    u->account.was_sought |=
+        uuid_equal(&a->question.inbox, &u->account.sought) && answer.awaited == 0;
     u->account.looked_ms = uv_now(d->loop);
     u->account.asked &= answer.unasked != 0;
+    if (answer.other != 0) {
+        follow_other_name(a, u);
+    }
     struct accounts_facts f = facts_of(a, u);
     if (a->is_on && accounts_must_ask(&f)) {
         tell(a, u, HOME_FINDS);

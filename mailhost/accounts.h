@@ -59,7 +59,8 @@ void accounts_touch(struct accounts *a, struct home_user *u);
 /* As accounts_touch(), but the user gets a look in any case. */
 void accounts_doubt(struct accounts *a, struct home_user *u);
 /* The user moves here, and this store lacks the home's INBOX. It may have that under a former name
- * of the account. Returns true until a look has searched there; accounts_doubt() brings one. */
+ * of the account. Returns true until a look has searched there, and while that name has not ended.
+ * accounts_doubt() brings a look. */
 bool accounts_seek(struct accounts *a, struct home_user *u, struct uuid inbox);
 /* False while the name may have another owner than the record says. */
 bool accounts_know_owner(const struct accounts *a, const struct home_user *u);

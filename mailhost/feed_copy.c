@@ -338,6 +338,12 @@ static bool is_settled(struct gate *g, const char *user, uint64_t ended_ms)
     return ended_ms == 0 || (u != NULL && homes_settled(u, ended_ms));
 }
 
+static bool has_twin(struct copier *c, const char *user, const struct uuid *inbox)
+{
+    const struct home_user *u = homes_find(&((struct feed *)c->arg)->homes, user);
+    return u != NULL && !uuid_zero(inbox) && uuid_equal(&u->account.twin, inbox);
+}
+
 /* The home may begin a run before it has read the INBOX that has taken over the name. */
 static struct uuid inbox_at_home(struct gate *g, const char *user, struct uuid said)
 {
@@ -748,6 +754,7 @@ void feed_copy_start(struct feed *f)
                             .look = look,
                             .read = read_mail,
                             .name_here = name_here,
+                            .has_twin = has_twin,
                             .arg = f};
     }
     f->readback.world = &f->world;

@@ -310,7 +310,9 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
         [TAKEOVER_SETTLES] = "the raised numbers could not be written to the disk",
         [TAKEOVER_CONFIRMS] = "the cluster has not confirmed it"};
     struct takeover *t = u->takeover;
+    bool awaits = end == TAKEOVER_UNCHECKED && u->user->account.found.awaited != 0;
     enum problem_cause cause = end == TAKEOVER_NO_COPY  ? CAUSE_NO_COPY
+                               : awaits                 ? CAUSE_NO_NAME
                                : end == TAKEOVER_BEHIND ? CAUSE_BEHIND
                                : end == TAKEOVER_FORMER ? CAUSE_FORMER
                                                         : CAUSE_NONE;
@@ -319,6 +321,7 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
              cause == CAUSE_NO_COPY      ? "this store has none of the user's mailboxes"
              : cause == CAUSE_BEHIND     ? "the copy was further behind than failover.max_lag"
              : cause == CAUSE_FORMER     ? "the copy may be the mail of a former owner of the name"
+             : awaits                    ? "the copy still has a former name of the account"
              : end == TAKEOVER_UNCHECKED ? "the helper has not looked at the account yet"
              : u->unknown                ? "Dovecot on this host does not know the user"
                                          : why[u->facts.step]);
@@ -507,10 +510,13 @@ static void say_problem(struct takeover *t)
         return;
     }
     const char *user = t->named->name;
+    const struct home_user *former =
+        t->cause == CAUSE_NO_NAME ? homes_find_heir(t->homes, t->named->account.found.awaited)
+                                  : NULL;
     problem_raise(t->problems, PROBLEM_TAKEOVER, "", clock_wall_ms(&clock_system),
                   &(struct problem_facts){
                       .cause = feed_config_follows(t->config, user) ? t->cause : CAUSE_UNSET,
-                      .names = {user, user},
+                      .names = {former != NULL ? former->name : user, user},
                       .numbers = {t->homes->moving_n}});
 }
 

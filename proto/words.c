@@ -377,6 +377,11 @@ static const struct problem_row {
      "%u {user waits|users wait} for this store to become the home. The record has %n, whom "
      "mailfeed.conf of this host leaves out",
      "if that is intended, as for a probe account: clusterctl user remove %n --plan"},
+    {PROBLEM_TAKEOVER, CAUSE_NO_NAME,
+     "%u {user waits|users wait} for this store to become the home. The former name %n still has "
+     "the copy of %n",
+     "end the account of that name: clusterctl held release %n --plan. If that finds nothing, "
+     "repeat the rename on that host"},
     {PROBLEM_TAKEOVER, CAUSE_NO_COPY,
      "%u {user waits|users wait} for this store to become the home. It has no copy of %n",
      "look whether the mail store is mounted. To let this user begin with an empty mailbox, "

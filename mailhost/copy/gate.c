@@ -57,6 +57,7 @@ struct gate_session {
     bool repeats;
     struct prune prune;
     struct uuid probe, inbox; /* as the home has said in its BEGIN */
+    bool has_twin;            /* the same */
     uint64_t ended_ms;        /* as the record has it */
     struct repair_progress repair;
     struct repair_scan scan;
@@ -323,8 +324,10 @@ static void on_offered(void *arg, const struct deletion *message)
 static void open_dovecot(struct gate_session *s, enum mail_way way)
 {
     const struct feed_config *c = s->gate->config;
-    struct dsync_mailbox m = {.guid = s->probe,
-                              .source = s->gate->inbox_at_home(s->gate, s->user, s->inbox)};
+    struct dsync_mailbox m = {.guid = s->probe};
+    if (!s->has_twin) {
+        m.source = s->gate->inbox_at_home(s->gate, s->user, s->inbox);
+    }
     m = way == MAIL_REFILL ? s->scan.mailbox : m;
     s->gate->name_here(s->gate, m.name);
     if (way > MAIL_REFILL) { /* this store sends */
@@ -611,6 +614,7 @@ static enum status take_begin(struct gate_session *s, const struct frame *f)
         }
         s->repair = repair_decode(m->repair);
         s->lacks_folders = m->lacks_folders;
+        s->has_twin = m->has_twin;
         s->repeats = false;
         buffer_clear(&s->unreadable);
         (void)buffer_append(&s->unreadable, m->unreadable.data, m->unreadable.len);

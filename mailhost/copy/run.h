@@ -14,8 +14,9 @@ struct run {
     bool probes;                /* a folder with the GUID `probe` is made first */
     struct uuid probe;
     const struct buffer *unreadable; /* the messages to leave out (deletion_filter_rules) */
-    bool lacks_folders;              /* see MailBegin, also for the next */
+    bool lacks_folders;              /* see MailBegin, also for the next two */
     struct uuid inbox;
+    bool has_twin;
     bool must_gain; /* the run fails if it ends `in_vain` */
     struct prune_bounds prune;
     struct repair_progress repair;

@@ -178,6 +178,7 @@ static void ask_gate(struct sender *r)
     m.unreadable = (ProtobufCBinaryData){r->run.unreadable->size, r->run.unreadable->data};
     m.lacks_folders = r->run.lacks_folders;
     m.inbox = (ProtobufCBinaryData){sizeof(r->run.inbox), r->run.inbox.bytes};
+    m.has_twin = r->run.has_twin;
     m.probe = (ProtobufCBinaryData){sizeof(r->run.probe), r->run.probe.bytes};
     enter(r, SENDER_ASKS);
     const struct buffer *ids = r->run.replayed;

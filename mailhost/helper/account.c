@@ -9,12 +9,11 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "mailhost/helper/account_files.h"
 #include "mailhost/helper/account_rename.h"
 #include "mailhost/helper/kept.h"
-
-#define OTHER_END_MS 60000u
 
 /* ---- the end ---- */
 
@@ -267,6 +266,24 @@ static bool has_lost_inbox_alone(struct look *l, bool replaced)
 
 /* ---- the tasks ---- */
 
+/* The new name may come before the end of the former one, as in a swap. A run or a failover between
+ * the two would begin a second INBOX, and the whole copy would expire under its former name. */
+static bool awaits_copy(struct look *l, const struct uuid *inbox, char out_name[USER_NAME_MAX + 1])
+{
+    bool is_empty;
+    return look_find_other_name(l, inbox, out_name) && look_still_has(l, out_name, inbox) &&
+           !uuid_equal(&l->now.inbox, inbox) && (!look_ask_is_empty(l, &is_empty) || is_empty);
+}
+
+static void find_other_name(struct look *l)
+{
+    char name[USER_NAME_MAX + 1];
+    if (look_find_other_name(l, &l->now.inbox, name)) {
+        l->other = hash_bytes(HASH_START, name, strlen(name));
+        l->has_twin = look_still_has(l, name, &l->now.inbox);
+    }
+}
+
 static bool look_at(struct look *l, const struct account_question *q)
 {
     struct account_note *n = &l->noted;
@@ -278,6 +295,7 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (l->notes < 0) {
         return q->ended_ms == 0 || kept_prepare(l->dovecot, NULL);
     }
+    find_other_name(l);
     if (known && !q->at_home && !account_rename_give_up(l, q)) {
         return false;
     }
@@ -326,6 +344,7 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     static struct look l;
     const struct account_note *n = &l.noted;
     const struct account_question *q = &o->account;
+    char name[USER_NAME_MAX + 1];
     look_open(&l, s, o);
     (void)flock(l.notes, LOCK_EX);
     account_note_read(l.notes, s->user, &l.noted);
@@ -335,6 +354,8 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     *out = (struct account_answer){.absent_ms = n->absent_ms,
                                    .ended_ms = n->ended_ms,
                                    .unsure = n->unsure,
+                                   .other = l.other,
+                                   .has_twin = l.has_twin,
                                    .state = n->state == NOTE_GONE      ? ACCOUNT_ENDED
                                             : l.now.state == NOTE_NONE ? ACCOUNT_ABSENT
                                                                        : ACCOUNT_OPEN};
@@ -343,6 +364,9 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
         out->inbox = seen->inbox;
     }
     out->lost = l.lost;
+    if (done && awaits_copy(&l, &q->inbox, name)) {
+        out->awaited = hash_bytes(HASH_START, name, strlen(name));
+    }
     if (out->state == ACCOUNT_ENDED && l.now.state == NOTE_LIVES) {
         out->successor = l.now.inbox;
     }
@@ -367,18 +391,6 @@ bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct 
     return l.noted.state == NOTE_LIVES && access(l.noted.sign, F_OK) == 0;
 }
 
-/* In a swap the two names end one after the other. A run between the two ends would copy all mail
- * again. The wait has a limit, because the other name lives on after a `cp` of its directory. */
-static bool waits_for_other_end(struct look *l, const struct uuid *inbox)
-{
-    char name[USER_NAME_MAX + 1];
-    bool is_empty;
-    return clock_wall_ms(&clock_system) < l->noted.ended_ms + OTHER_END_MS &&
-           look_find_other_name(l, inbox, name) && look_ask_is_empty(l, &is_empty) && is_empty &&
-           !doveadm_server_fail(l->dovecot, DSYNC_FAILED,
-                                "the copy of this account still has the name %s", name);
-}
-
 /* Most runs have no work here, and do not wait for the lock. */
 bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
@@ -392,8 +404,9 @@ bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
         account_note_read(l.notes, s->user, &l.noted);
         welcome(&l);
         (void)account_rename_follow(&l, &o->mailbox.source, false);
-        waits = waits_for_other_end(&l, &o->mailbox.source);
+        waits = awaits_copy(&l, &o->mailbox.source, name);
     }
     look_close(&l);
-    return !waits;
+    return !waits || doveadm_server_fail(s, DSYNC_FAILED,
+                                         "the copy waits for the end of its former name %s", name);
 }

@@ -26,8 +26,9 @@
 /* DSYNC_ACCOUNT */
 bool account_look(struct doveadm_server *s, const struct dsync_order *o,
                   struct account_answer *out);
-/* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX. false: the run
- * must wait. If the copy cannot be renamed, the run copies all mail again. */
+/* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX, or zero if that
+ * identifies no account. false: the run must wait until a former name of the account has ended. If
+ * the copy cannot be renamed then, the run copies all mail again. */
 bool account_prepare(struct doveadm_server *s, const struct dsync_order *o);
 /* For `mailfeed erase`: is the noted mail of s->user still there? The results may be empty. */
 bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox);

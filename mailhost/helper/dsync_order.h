@@ -104,6 +104,9 @@ struct account_answer {
     struct uuid successor;  /* of an ended account: the INBOX that has its name; or zero */
     struct uuid lost;       /* the noted INBOX, if this user alone has lost it at home */
     struct renames renames; /* those of the question, with all that this store knows */
+    uint64_t other;         /* hash_bytes() of another name that `inbox` has had here; or 0 */
+    uint64_t has_twin;      /* that name still has it, as after a `cp` of its directory */
+    uint64_t awaited;       /* as `other`: a name that still has the INBOX of the question */
     uint32_t unasked;       /* the INBOX is older than all notes, and may be a former owner's */
     uint32_t state;         /* enum account_state */
 };

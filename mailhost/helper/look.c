@@ -84,6 +84,14 @@ bool look_find_other_name(const struct look *l, const struct uuid *inbox,
     return look_find_name(l, inbox, out) && strcmp(out, l->dovecot->user) != 0;
 }
 
+bool look_still_has(const struct look *l, const char *name, const struct uuid *inbox)
+{
+    struct account_note n;
+    account_note_read(l->notes, name, &n);
+    return n.state == NOTE_LIVES && uuid_equal(&n.inbox, inbox) &&
+           account_identity(n.sign) == n.identity;
+}
+
 void look_note_name(const struct look *l, const struct uuid *inbox)
 {
     char link[1 + UUID_TEXT_SIZE], other[USER_NAME_MAX + 1];

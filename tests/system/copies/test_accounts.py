@@ -334,6 +334,13 @@ def test_a_script_may_rename_faster_than_a_feed_looks(sites, beijing, shanghai, 
     for user, name in names.items():
         assert set(ledger.client(name).reads(at=beijing)) == ledger.client(user).accepted
 
+    print("A new user begins with a copy of a directory. The two keep their own mail.")
+    twin = "twin@beijing.test"
+    run("cp", "-a", home(right), home(twin))
+    add(sites, twin)
+    sites.wait_until_equal(twin, right)
+    assert copy_of(right) == copies[right]
+
     print("By mistake the user database gives one user the directory of another. No account ends.")
     beijing.dovecot.set_userdb_fields(left, f"userdb_home={home(model)}")
     eventually(lambda: "another person's" in cluster.screen(f"home show {left}"))
