@@ -189,6 +189,7 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
         .safe_ms = loss != NULL ? safe_ms_of(n, loss) : 0,
         .left_ms = left ? u->home.changed_ms : 0,
         .former_ms = has_ended ? u->account.ended_ms : 0,
+        .was_open = loss != NULL && loss->was_open,
         .vacant = u != NULL && u->account.recorded != ACCOUNT_OPEN,
         .restored = restored,
         .heard_ms = r->homes->times[TIMES_PARTNER].complete_ms,

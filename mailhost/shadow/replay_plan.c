@@ -24,11 +24,13 @@ static bool may_be_former(const struct shadow *x, uint64_t at_ms, const struct r
 /* A delivery after the loss proves nothing, because a dying store may go on answering 250. So the
  * time of the delivery has an upper bound only if the address has no known user, whose mailbox
  * could be searched. A look cannot judge what a later home has got, because this store is then a
- * copy, and is behind. Mail that was taken over is older, however late its delivery is noted. */
+ * copy, and is behind. Mail that was taken over is older, however late its delivery is noted.
+ * The safe time passes the uncopied mail of an account that ends before the loss. */
 static bool may_be_lost(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
 {
+    bool is_uncounted = may_be_former(x, at_ms, f) && !f->was_open;
     return f->lost_ms != 0 &&
-           (may_be_former(x, at_ms, f) ? !f->restored : at_ms + REPLAY_CLOCKS_MS >= f->safe_ms) &&
+           (is_uncounted ? !f->restored : at_ms + REPLAY_CLOCKS_MS >= f->safe_ms) &&
            (f->left_ms == 0 || (x->flags & SHADOW_TAKEN) != 0 ||
             at_ms + REPLAY_CLOCKS_MS < f->left_ms) &&
            x->since_ms <= f->lost_ms + (x->side == SIDE_OWN ? 0 : REPLAY_LATE_MS) &&

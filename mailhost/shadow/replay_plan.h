@@ -26,6 +26,7 @@ struct replay_facts {
     uint64_t safe_ms;
     uint64_t left_ms;   /* since then, after that loss, another store is the home; 0: none is */
     uint64_t former_ms; /* an account of this name ended then, and no rename leads on; or 0 */
+    bool was_open;      /* as in struct spool_user */
     bool vacant;        /* no open account has the name */
     bool restored;      /* the home is there, and still has the mail of each owner */
     uint64_t heard_ms;  /* the partner was alive at that time; 0: not known */

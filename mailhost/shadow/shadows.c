@@ -282,7 +282,10 @@ bool shadows_lose(struct shadows *s, const char *user, uint64_t safe_ms, uint64_
         lose_others(s, safe_ms); /* before the move can change the safe time */
     }
     if (!same) {
+        const struct home_user *h = homes_find(s->homes, user);
         bool unfinished = u->lost_ms != 0 && u->waits == s->replay.passes;
+        u->was_open = generation != 0 && h != NULL && !h->homeless && h->account.absences == 0 &&
+                      h->account.ended_ms == 0 && !h->account.doubted;
         spool_lose(spool, u, wall_ms(), unfinished ? earlier(safe_ms, u->safe_ms) : safe_ms,
                    generation);
         u->line = spool->file.added;

@@ -28,8 +28,9 @@ struct spool_user {
     uint64_t safe_ms;    /* this store has what was delivered before */
     uint64_t generation; /* of the home that a failover gave; 0: a repair brings the mail back */
     uint64_t changed_ms;
-    uint64_t line;          /* the line of the notes that has the loss */
-    uint64_t waits;         /* for replay.h: the last pass that has found work for this user */
+    uint64_t line;  /* the line of the notes that has the loss */
+    uint64_t waits; /* for replay.h: the last pass that has found work for this user */
+    bool was_open;  /* at a failover no account had ever left the name. A restart forgets that */
     struct buffer replayed; /* queue IDs that a check has found, each after a blank */
     char name[];
 };

@@ -229,9 +229,25 @@ static void mail_of_the_former_owner_of_a_name_is_searched_and_then_held(void)
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
 }
 
+static void copied_mail_is_not_held_if_its_account_ends_after_the_fire(void)
+{
+    struct shadow x = {.state = SHADOW_ENDED, .since_ms = FIRE_MS - 9000, .notes_n = 1};
+    struct replay_facts f = {.has_user = true,
+                             .vacant = true,
+                             .was_open = true,
+                             .lost_ms = FIRE_MS,
+                             .safe_ms = FIRE_MS - 1000,
+                             .former_ms = FIRE_MS + 90000};
+    struct note n = {.outcome = OUTCOME_STORED, .at_ms = x.since_ms};
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
+    n.at_ms = f.safe_ms;
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
+}
+
 CHECK_MAIN
 {
     RUN(mail_of_the_former_owner_of_a_name_is_searched_and_then_held);
+    RUN(copied_mail_is_not_held_if_its_account_ends_after_the_fire);
     RUN(require_accepts_with_two_shadows_or_when_it_may_be_alone);
     RUN(prefer_never_defers);
     RUN(a_shadow_stays_until_both_stores_are_safe);
