@@ -235,7 +235,9 @@ static void follow_other_name(struct accounts *a, struct home_user *u)
         other->account.twin = found->inbox;
     } else if (other != NULL && is_at_home(a, other) && other->account.recorded == ACCOUNT_OPEN &&
                (other->account.looked_ms == 0 ||
-                uuid_equal(&other->account.found.inbox, &found->inbox))) {
+                uuid_equal(&other->account.found.inbox, &found->inbox) ||
+                (uuid_equal(&other->account.found.lost, &found->inbox) &&
+                 uuid_zero(&found->lost)))) {
         accounts_doubt(a, other);
     }
 }

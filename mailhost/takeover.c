@@ -332,7 +332,7 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
     u->user->not_before_ms =
         uv_now(t->loop) + backoff_ms(TAKEOVER_MS, u->user->failures++, TAKEOVER_MS_MAX);
     if ((cause != CAUSE_NONE || u->user->failures >= TAKEOVER_PROBLEM_FAILURES) &&
-        (t->named == NULL || t->named == u->user ||
+        (t->named == NULL || t->named == u->user || awaits ||
          (cause != CAUSE_NONE && t->cause == CAUSE_NONE))) {
         t->named = u->user;
         t->cause = cause;

@@ -96,7 +96,7 @@ static const char *const problem_ids[] = {
     "If it has grown suddenly, look for an attack before you shorten that"
 #define FOR_A_NEW_PERSON(user) \
     "If a new person has the name: clusterctl held release " user " --plan"
-#define OR_REMOVE(what) "If nobody needs that mail, remove " what ". A replay then bounces"
+#define OR_REMOVE(what) "If nobody needs that mail, remove " what ". A replay then waits in a file"
 #define CONFIGURE       "run mailfeed configure on that host"
 #define HANDOVER_AGAIN                                                                           \
     "see what else clusterctl status -v finds. The feed tries again, each time later, up to 10 " \
@@ -380,8 +380,8 @@ static const struct problem_row {
     {PROBLEM_TAKEOVER, CAUSE_NO_NAME,
      "%u {user waits|users wait} for this store to become the home. The former name %n still has "
      "the copy of %n",
-     "end the account of that name: clusterctl held release %n --plan. If that finds nothing, "
-     "repeat the rename on that host"},
+     "if the account was renamed: clusterctl held release %n --plan. Else see MQ-HOME-WAITS in "
+     "messages.md"},
     {PROBLEM_TAKEOVER, CAUSE_NO_COPY,
      "%u {user waits|users wait} for this store to become the home. It has no copy of %n",
      "look whether the mail store is mounted. To let this user begin with an empty mailbox, "
@@ -586,7 +586,7 @@ static const struct problem_row {
     {PROBLEM_REPLAY, CAUSE_FORMER,
      "%u delivered {message is|messages are} held, because the recipient's account has "
      "ended since",
-     "if the lost host will return with its disk, wait for the originals. Else see on that host "
+     "see on that host "
      "whose mail it is: less %n/ownerless/*.eml. MQ-SHADOW-REPLAY in messages.md has the next "
      "steps"},
     {PROBLEM_PARTNER_QUEUE, CAUSE_NONE,

@@ -148,6 +148,21 @@ static bool is_ousted(const struct look *l)
            look_find_other_name(l, &l->now.inbox, name) && is_noted(l, l->now.identity);
 }
 
+/* The directory was renamed and has a user again, and the former name has stayed. Another directory
+ * with the same INBOX proves nothing: it may be a backup, restored after an accident. */
+static bool is_renamed(const struct look *l)
+{
+    char name[USER_NAME_MAX + 1];
+    struct account_note other = {0};
+    if (account_identity(l->noted.sign) != l->noted.identity &&
+        !uuid_equal(&l->now.inbox, &l->noted.inbox) &&
+        look_find_other_name(l, &l->noted.inbox, name)) {
+        account_note_read(l->notes, name, &other);
+    }
+    return other.state == NOTE_LIVES && other.identity == l->noted.identity &&
+           account_identity(other.sign) == other.identity;
+}
+
 /* The user is absent, or has just come back. */
 static bool judge_absence(struct look *l)
 {
@@ -308,7 +323,8 @@ static bool look_at(struct look *l, const struct account_question *q)
         n->unasked &= !q->asked;
         (void)account_note_write(l->notes, l->dovecot->user, n);
     }
-    if (n->state == NOTE_LIVES && n->absent_ms == 0 && (!known || (q->at_home && is_ousted(l)))) {
+    if (n->state == NOTE_LIVES && n->absent_ms == 0 &&
+        (!known || (q->at_home && (is_ousted(l) || is_renamed(l))))) {
         uint64_t now_ms = clock_wall_ms(&clock_system);
         n->absent_ms = now_ms > n->since_ms ? now_ms : n->since_ms + 1;
         n->unsure = known;

@@ -5,6 +5,7 @@
  *   it no longer does            the account is absent. A disabled one looks like that for years
  *   the mail has gone, too       the account has ended. Only the word of its home counts
  *   another account lies there   the same, also if no look has seen the name vanish
+ *   another user has that mail   the same, if it is the very directory
  *   the record says that         each copy moves to the kept mail (kept.h), and expires there
  *   the mail has only moved      the same, but no copy expires before it has its new name
  *   its INBOX has another name   the account was renamed, and takes its copy and kept mail along

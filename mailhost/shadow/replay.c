@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/must.h"
+#include "mailhost/shadow/ownerless.h"
 #include "mailhost/shadow/queue_file.h"
 #include "mailhost/shadow/spool_file.h"
 
@@ -575,11 +576,10 @@ static void on_injected(uv_work_t *w, int canceled)
         if (j->recipients[i].accepted) {
             n->checks_left = REPLAY_CHECKS;
             spool_note(r->spool, x, n->address, OUTCOME_REPLAYED, clock_wall_ms(&clock_system),
-                       j->new_id);
+                       j->ownerless ? OWNERLESS : j->new_id);
         }
     }
     if (j->queued && j->ownerless) {
-        spool_trace(r->spool, x, TRACE_HELD, "", "");
         log_warn("event=replay.held message=MQ-SHADOW-REPLAY id=%s", x->id);
     } else if (j->queued) {
         memcpy(r->queued[r->queued_n++], j->new_id, QUEUE_ID_SIZE);

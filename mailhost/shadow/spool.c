@@ -22,6 +22,7 @@
 #include "base/hash.h"
 #include "base/log_line.h"
 #include "base/random.h"
+#include "mailhost/shadow/ownerless.h"
 #include "mailhost/shadow/spool_file.h"
 
 #define FIELDS       9u
@@ -297,7 +298,9 @@ void spool_note(struct spool *s, struct shadow *x, const char *address, enum out
     save_note(s, x, n);
     has_changed(s, x);
     bool passed_on = outcome <= OUTCOME_SENT && other[0] != '\0';
-    if (address[0] != '\0' && steps[outcome] != 0) {
+    if (outcome == OUTCOME_REPLAYED && strcmp(other, OWNERLESS) == 0) {
+        spool_trace(s, x, TRACE_HELD, address, "");
+    } else if (address[0] != '\0' && steps[outcome] != 0) {
         spool_trace(s, x, passed_on ? TRACE_HANDED : steps[outcome], address, other);
     }
 }
@@ -386,7 +389,9 @@ static bool sweep_one(struct spool *s, struct shadow *x, uint64_t now_ms)
     enum shadow_fate fate = shadow_fate(x, counted_ms, s->safe_ms, now_ms);
     if (seems_copied && counted_ms < s->safe_ms) {
         spool_flag(s, x, SHADOW_COPIED, true);
-        spool_trace(s, x, TRACE_COPIED, "", "");
+        if (counted_ms == x->state_ms) { /* an account that has left may have had no copy of it */
+            spool_trace(s, x, TRACE_COPIED, "", "");
+        }
     }
     if (!goes(s, fate)) {
         return false;

@@ -91,7 +91,7 @@ enum status spool_room(const struct spool *s, uint64_t bytes);
 /* These four write the notes and the trace, and leave news for the partner. */
 void spool_stored(struct spool *s, struct shadow *x, struct bytes packed, const char *message_id);
 void spool_set_state(struct spool *s, struct shadow *x, enum shadow_state state, uint64_t at_ms);
-/* other: a new queue ID, or "". */
+/* other: a new queue ID, OWNERLESS for a replay into a file, or "". */
 void spool_note(struct spool *s, struct shadow *x, const char *address, enum outcome outcome,
                 uint64_t at_ms, const char *other);
 void spool_flag(struct spool *s, struct shadow *x, enum shadow_flag flag, bool on);

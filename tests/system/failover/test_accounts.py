@@ -628,30 +628,43 @@ def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shan
 @pytest.mark.parametrize("later", [0, pytest.param(70, marks=pytest.mark.full_only)])
 def test_a_fire_after_half_a_rename_opens_the_whole_copy(sites, beijing, shanghai, cluster, ledger,
                                                          full, later):
-    """Anna gets the name of Boris. Her former name stays in the user database, and does not end."""
-    Office(sites, ledger, full, [ANNA, BORIS, CHEN, "a@beijing.test", "b@beijing.test"])
+    """Both former names stay in the user database.
+
+    Boris' directory is renamed. Anna's goes to another disk, so only a person can end her old name.
+    """
+    def copy_of(user):
+        return (shanghai.dovecot.home(user) / "Maildir").stat().st_ino
+
+    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, "a@beijing.test", "b@beijing.test"])
     for site in sites:  # the helpers have noted where the mail is
         eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=5)
-    anna = ledger.forget(ANNA)
-    whole = (shanghai.dovecot.home(ANNA) / "Maildir").stat().st_ino
-    ledger.forget(BORIS)
-    with looks_wait(beijing):
-        beijing.dovecot.replace_home(BORIS, beijing.dovecot.home(ANNA))
-    anna.user = BORIS
-    ledger.admit(anna)
+    anna, boris = ledger.forget(ANNA), ledger.forget(BORIS)
+    whole = [copy_of(ANNA), copy_of(BORIS)]
+    anna.user, boris.user = f"new-{ANNA}", f"new-{BORIS}"
+    home = beijing.dovecot.home
+    run("cp", "-a", home(ANNA), home(anna.user))
+    home(ANNA).rename(home("spare"))
+    home(BORIS).rename(home(boris.user))
+    eventually(lambda: "another person's" in cluster.screen(f"home show {BORIS}"))
+    for client in (anna, boris):
+        office.database.add(client.user)
+        ledger.admit(client)
+    sites.wait_until_equal(boris.user)
     eventually(lambda: f"former name {ANNA}" in beijing.feed.log())
     seen = time.time()
     eventually(lambda: time.time() > seen + later, seconds=later + 10)
-    assert shanghai.dovecot.number(BORIS, "messages") == 0
+    assert shanghai.dovecot.number(anna.user, "messages") == 0
 
     beijing.burn()
     eventually(lambda: ledger.client("a@beijing.test").logs_in(shanghai), seconds=120)
     eventually(lambda: f"held release {ANNA}" in cluster.findings()["MQ-HOME-WAITS"]["hint"])
     assert not anna.logs_in(shanghai) and not ledger.client(ANNA).logs_in(shanghai)
     cluster.change(f"held release {ANNA}", confirm=ANNA)
-    eventually(lambda: set(anna.reads(at=shanghai)), equals=anna.accepted, seconds=120)
-    assert (shanghai.dovecot.home(BORIS) / "Maildir").stat().st_ino == whole
-    assert eventually(lambda: [ledger.client(ANNA).reads(at=shanghai)]) == [[]]
+    for client in (anna, boris):
+        eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted, seconds=120)
+    assert [copy_of(anna.user), copy_of(boris.user)] == whole
+    for user in (ANNA, BORIS):
+        assert eventually(lambda: [ledger.client(user).reads(at=shanghai)]) == [[]]
 
 
 @pytest.mark.full_only
