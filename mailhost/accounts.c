@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/log_line.h"
+#include "base/text.h"
 #include "mailhost/cluster/user_record.h"
 #include "mailhost/helper/orphans.h"
 
@@ -224,20 +226,18 @@ static void search(struct accounts *a)
 
 /* ---- looks ---- */
 
-/* The INBOX has had another name here. After a `cp` both names have it, and it identifies neither.
- * After a rename the copy waits for the end of that name, so its look comes next. */
-static void follow_other_name(struct accounts *a, struct home_user *u)
+/* The INBOX has had another name here. The copy waits until that name has ended, or is known as a
+ * twin. So its look comes next, unless the last one has seen the change. */
+static void doubt_other_name(struct accounts *a, const struct account_answer *found)
 {
-    const struct account_answer *found = &u->account.found;
     struct home_user *other = homes_find_heir(a->homes, found->other);
-    u->account.twin = found->has_twin ? found->inbox : (struct uuid){0};
-    if (other != NULL && found->has_twin) {
-        other->account.twin = found->inbox;
-    } else if (other != NULL && is_at_home(a, other) && other->account.recorded == ACCOUNT_OPEN &&
-               (other->account.looked_ms == 0 ||
-                uuid_equal(&other->account.found.inbox, &found->inbox) ||
-                (uuid_equal(&other->account.found.lost, &found->inbox) &&
-                 uuid_zero(&found->lost)))) {
+    if (other == NULL || !is_at_home(a, other) || other->account.recorded == ACCOUNT_ENDED) {
+        return;
+    }
+    const struct account_answer *its = &other->account.found;
+    if (other->account.looked_ms == 0 ||
+        (uuid_equal(&its->inbox, &found->inbox) && !its->has_twin) ||
+        (uuid_equal(&its->lost, &found->inbox) && uuid_zero(&found->lost))) {
         accounts_doubt(a, other);
     }
 }
@@ -281,7 +281,7 @@ static void on_looked(struct dsync *d)
     u->account.looked_ms = uv_now(d->loop);
     u->account.asked &= answer.unasked != 0;
     if (answer.other != 0) {
-        follow_other_name(a, u);
+        doubt_other_name(a, &answer);
     }
     struct accounts_facts f = facts_of(a, u);
     if (a->is_on && accounts_must_ask(&f)) {
@@ -318,6 +318,20 @@ static uint64_t reported_ms(const struct accounts *a, const struct feed_user *li
     return ms != 0 ? clock_wall_ms(&clock_system) - (uv_now(a->homes->loop) - ms) : 0;
 }
 
+struct former {
+    uint64_t heir;
+    struct account_question *question;
+};
+
+static void find_former(void *arg, struct home_user *u)
+{
+    const struct former *f = arg;
+    const struct rename *x = renames_find(&u->account.renames, &f->question->inbox);
+    if (x != NULL && x->heir == f->heir && !u->homeless) {
+        text_format(f->question->former, sizeof(f->question->former), "%s", u->name);
+    }
+}
+
 static void look(struct accounts *a, struct home_user *u)
 {
     const struct feed_user *listed = roster_find(a->roster, u->name);
@@ -350,6 +364,11 @@ static void look(struct accounts *a, struct home_user *u)
         q.inbox = q.has_left || u->account.doubted ? q.inbox : u->account.inbox;
     }
     q.inbox = uuid_zero(&q.inbox) && !u->account.doubted ? u->account.successor : q.inbox;
+    if (!uuid_zero(&q.inbox) && !uuid_equal(&q.inbox, &u->account.found.inbox) &&
+        (list_linked(&u->move) || u->home.unraised)) {
+        homes_each(a->homes, find_former,
+                   &(struct former){hash_bytes(HASH_START, u->name, strlen(u->name)), &q});
+    }
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {
         a->user = u;

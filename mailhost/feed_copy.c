@@ -341,7 +341,7 @@ static bool is_settled(struct gate *g, const char *user, uint64_t ended_ms)
 static bool has_twin(struct copier *c, const char *user, const struct uuid *inbox)
 {
     const struct home_user *u = homes_find(&((struct feed *)c->arg)->homes, user);
-    return u != NULL && !uuid_zero(inbox) && uuid_equal(&u->account.twin, inbox);
+    return u != NULL && u->account.found.has_twin && uuid_equal(&u->account.found.inbox, inbox);
 }
 
 /* The home may begin a run before it has read the INBOX that has taken over the name. */

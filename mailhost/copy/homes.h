@@ -80,7 +80,6 @@ struct home_user {
         uint64_t looked_ms;          /* 0: there was no look */
         uint64_t settled_ms;         /* ended_ms at that look */
         struct uuid visited;         /* the INBOX, as the roster had it then */
-        struct uuid twin;            /* an INBOX that this user and another one have both had */
         bool was_renamed;            /* one of the renames waited at that look */
         bool was_replaced;           /* the INBOX was replaced at that look */
         struct uuid sought;          /* accounts_seek() */

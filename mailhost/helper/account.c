@@ -230,7 +230,7 @@ static bool note_user(struct look *l, bool asked)
     struct account_note *n = &l->noted, *now = &l->now;
     bool unasked = n->unasked || (!asked && is_found_mail(l));
     if (!uuid_zero(&now->inbox)) {
-        (void)account_rename_follow(l, &now->inbox, false);
+        (void)account_rename_follow(l, &now->inbox, false, "");
         look_note_name(l, &now->inbox);
     }
     bool same = n->places_n > 0 && (uuid_zero(&now->inbox) || uuid_equal(&now->inbox, &n->inbox));
@@ -286,22 +286,15 @@ static bool has_lost_inbox_alone(struct look *l, bool replaced)
 static bool awaits_copy(struct look *l, const struct uuid *inbox, char out_name[USER_NAME_MAX + 1])
 {
     bool is_empty;
-    return look_find_other_name(l, inbox, out_name) && look_still_has(l, out_name, inbox) &&
-           !uuid_equal(&l->now.inbox, inbox) && (!look_ask_is_empty(l, &is_empty) || is_empty);
-}
-
-static void find_other_name(struct look *l)
-{
-    char name[USER_NAME_MAX + 1];
-    if (look_find_other_name(l, &l->now.inbox, name)) {
-        l->other = hash_bytes(HASH_START, name, strlen(name));
-        l->has_twin = look_still_has(l, name, &l->now.inbox);
-    }
+    return look_find_other_name(l, inbox, out_name) && !look_has_twin(l, inbox) &&
+           look_still_has(l, out_name, inbox) && !uuid_equal(&l->now.inbox, inbox) &&
+           (!look_ask_is_empty(l, &is_empty) || is_empty);
 }
 
 static bool look_at(struct look *l, const struct account_question *q)
 {
     struct account_note *n = &l->noted;
+    char other[USER_NAME_MAX + 1];
     bool known = account_note_ask_inbox(l->dovecot, &l->now);
     if (!known && l->dovecot->end != DSYNC_NO_USER) {
         return false;
@@ -310,7 +303,9 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (l->notes < 0) {
         return q->ended_ms == 0 || kept_prepare(l->dovecot, NULL);
     }
-    find_other_name(l);
+    if (look_find_other_name(l, &l->now.inbox, other)) {
+        l->other = hash_bytes(HASH_START, other, strlen(other));
+    }
     if (known && !q->at_home && !account_rename_give_up(l, q)) {
         return false;
     }
@@ -351,7 +346,7 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (n->state == NOTE_NONE) {
         n->since_ms = n->ended_ms = q->ended_ms;
     }
-    return (uuid_zero(&q->inbox) || account_rename_follow(l, &q->inbox, q->has_left)) &&
+    return (uuid_zero(&q->inbox) || account_rename_follow(l, &q->inbox, q->has_left, q->former)) &&
            note_user(l, q->asked);
 }
 
@@ -371,7 +366,7 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
                                    .ended_ms = n->ended_ms,
                                    .unsure = n->unsure,
                                    .other = l.other,
-                                   .has_twin = l.has_twin,
+                                   .has_twin = look_has_twin(&l, &l.now.inbox),
                                    .state = n->state == NOTE_GONE      ? ACCOUNT_ENDED
                                             : l.now.state == NOTE_NONE ? ACCOUNT_ABSENT
                                                                        : ACCOUNT_OPEN};
@@ -419,7 +414,7 @@ bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
         flock(l.notes, LOCK_EX) == 0 && account_note_ask_inbox(s, &l.now)) {
         account_note_read(l.notes, s->user, &l.noted);
         welcome(&l);
-        (void)account_rename_follow(&l, &o->mailbox.source, false);
+        (void)account_rename_follow(&l, &o->mailbox.source, false, "");
         waits = awaits_copy(&l, &o->mailbox.source, name);
     }
     look_close(&l);

@@ -2,10 +2,11 @@
  *
  *   [copy] kept_directory/KEPT_ACCOUNTS/USER     the note
  *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID    a link whose text is the last name of this account
+ *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID+   two names have had this GUID at the same time
  *
- * The GUID of its INBOX identifies an account. The first line of a note has the numbers of the
- * struct and the GUID. Then come `sign`, the places and `moved`, one on each line. The functions
- * block. */
+ * The GUID of its INBOX identifies an account, unless that has a twin. The first line of a note has
+ * the numbers of the struct and the GUID. Then come `sign`, the places and `moved`, one on each
+ * line. The functions block. */
 #ifndef MQ_MAILHOST_HELPER_ACCOUNT_NOTE_H
 #define MQ_MAILHOST_HELPER_ACCOUNT_NOTE_H
 

@@ -105,18 +105,25 @@ static bool take_places(struct look *l, const struct account_note *former, bool 
 }
 
 /* The link changes last, so each step is repeated after a crash. */
-bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left)
+bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left,
+                           const char *recorded)
 {
     char name[USER_NAME_MAX + 1];
     struct account_note former;
-    if (!(has_left ? look_find_name : look_find_other_name)(l, inbox, name)) {
+    bool has_twin = look_has_twin(l, inbox), is_named = has_twin && recorded[0] != '\0';
+    if (is_named) {
+        text_format(name, sizeof(name), "%s", recorded);
+    } else if (!(has_left ? look_find_name : look_find_other_name)(l, inbox, name)) {
         return true;
     }
     account_note_read(l->notes, name, &former);
     bool lives = former.state == NOTE_LIVES && uuid_equal(&former.inbox, inbox);
     bool has_it = uuid_equal(&l->now.inbox, inbox), is_empty = true;
-    if (lives &&
-        (has_left ? strcmp(name, l->dovecot->user) == 0 : look_may_know(l->dovecot, name))) {
+    bool is_own = lives && former.identity == l->now.identity; /* the very directory */
+    bool stays = lives && (has_left ? strcmp(name, l->dovecot->user) == 0
+                                    : (!is_own && look_still_has(l, name, inbox)) ||
+                                          look_may_know(l->dovecot, name));
+    if (stays || (has_twin && !is_named && !is_own)) {
         return true;
     }
     if (!has_it && (!look_ask_is_empty(l, &is_empty) || !is_empty)) {
@@ -161,6 +168,23 @@ bool account_rename_give_up(struct look *l, const struct account_question *q)
     return done;
 }
 
+/* Only the very directory shows which of two twins has got a new name. */
+static bool find_heir(const struct look *l, const struct account_note *n,
+                      char out[USER_NAME_MAX + 1])
+{
+    struct account_note heir;
+    bool is_back = l->noted.state == NOTE_LIVES && uuid_equal(&l->noted.inbox, &n->inbox);
+    if (!look_has_twin(l, &n->inbox)) {
+        return (is_back ? look_find_name : look_find_other_name)(l, &n->inbox, out);
+    }
+    if ((n->moved[0] == '\0' || !account_files_name(n, l->dovecot->user, n->moved, out)) &&
+        !look_find_name(l, &n->inbox, out)) {
+        return false;
+    }
+    account_note_read(l->notes, out, &heir);
+    return heir.state == NOTE_LIVES && heir.identity == n->identity;
+}
+
 /* Until the new name is enabled, only the renamed directory shows it. A store that never had that
  * directory knows that the rename is over when the new name has taken the copy. */
 static void judge_rename(const struct look *l, bool at_home, int ended, struct account_note *n,
@@ -173,8 +197,7 @@ static void judge_rename(const struct look *l, bool at_home, int ended, struct a
     bool is_new = recorded == NULL || (has_moved && n->absent_ms > recorded->ended_ms);
     struct rename x = {.inbox = n->inbox, .since_ms = n->ended_ms, .ended_ms = n->absent_ms};
     x = is_new ? x : *recorded;
-    bool is_back = l->noted.state == NOTE_LIVES && uuid_equal(&l->noted.inbox, &n->inbox);
-    if (is_back ? look_find_name(l, &n->inbox, name) : look_find_other_name(l, &n->inbox, name)) {
+    if (find_heir(l, n, name)) {
         x.heir = hash_bytes(HASH_START, name, strlen(name));
         x.waits = false;
     } else if (has_moved && (is_new || x.waits)) {

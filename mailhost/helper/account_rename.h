@@ -6,9 +6,10 @@
 #include "mailhost/helper/look.h"
 
 /* Takes what the account with this INBOX has left under a former name. Other mail under the new
- * name must go first. has_left: as in struct account_question. The former name may then be the
- * user's own. */
-bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left);
+ * name must go first. has_left and recorded: as has_left and former in struct account_question. The
+ * former name may then be the user's own. A twin takes only what the record names. */
+bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left,
+                           const char *recorded);
 /* At a former home: moves away a renamed directory that lies under the name of a later owner. */
 bool account_rename_give_up(struct look *l, const struct account_question *q);
 /* Returns the renames of the question, with all that this store knows of them. */

@@ -86,7 +86,8 @@ struct account_question {
     struct renames renames; /* as the record has them */
     struct uuid successor;  /* the same */
     struct uuid inbox;      /* the user may have had it under another name; or zero */
-    uint8_t has_left;       /* the record says that the account with `inbox` has left that name */
+    char former[USER_NAME_MAX + 1]; /* the name that the record has for that; or empty */
+    uint8_t has_left; /* the record says that the account with `inbox` has left that name */
     uint8_t at_home;
     uint8_t forgotten;  /* the record has no row of the name */
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */
@@ -105,7 +106,7 @@ struct account_answer {
     struct uuid lost;       /* the noted INBOX, if this user alone has lost it at home */
     struct renames renames; /* those of the question, with all that this store knows */
     uint64_t other;         /* hash_bytes() of another name that `inbox` has had here; or 0 */
-    uint64_t has_twin;      /* that name still has it, as after a `cp` of its directory */
+    uint64_t has_twin;      /* look_has_twin() of `inbox` */
     uint64_t awaited;       /* as `other`: a name that still has the INBOX of the question */
     uint32_t unasked;       /* the INBOX is older than all notes, and may be a former owner's */
     uint32_t state;         /* enum account_state */

@@ -92,10 +92,27 @@ bool look_still_has(const struct look *l, const char *name, const struct uuid *i
            account_identity(n.sign) == n.identity;
 }
 
+static const char *twin_mark_of(const struct uuid *inbox, char out[2 + UUID_TEXT_SIZE])
+{
+    char link[1 + UUID_TEXT_SIZE];
+    text_format(out, 2 + UUID_TEXT_SIZE, "%s+", link_of(inbox, link));
+    return out;
+}
+
+bool look_has_twin(const struct look *l, const struct uuid *inbox)
+{
+    char mark[2 + UUID_TEXT_SIZE];
+    return faccessat(l->notes, twin_mark_of(inbox, mark), F_OK, 0) == 0;
+}
+
 void look_note_name(const struct look *l, const struct uuid *inbox)
 {
-    char link[1 + UUID_TEXT_SIZE], other[USER_NAME_MAX + 1];
+    char link[2 + UUID_TEXT_SIZE], other[USER_NAME_MAX + 1];
     if (look_find_other_name(l, inbox, other)) {
+        if (look_still_has(l, other, inbox) &&
+            mknodat(l->notes, twin_mark_of(inbox, link), S_IFREG | 0600, 0) == 0) {
+            fsync(l->notes);
+        }
         (void)unlinkat(l->notes, link_of(inbox, link), 0);
     }
     (void)!symlinkat(l->dovecot->user, l->notes, link_of(inbox, link));

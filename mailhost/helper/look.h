@@ -17,9 +17,8 @@ struct look {
     int top, notes; /* the kept directory, and KEPT_ACCOUNTS in it; -1: there is none */
     struct account_note noted;
     struct account_note now; /* as Dovecot has the user; NOTE_NONE: it has no such user */
-    struct uuid lost;        /* these three are as in struct account_answer */
+    struct uuid lost;        /* these two are as in struct account_answer */
     uint64_t other;
-    bool has_twin;
 };
 
 void look_open(struct look *l, struct doveadm_server *s, const struct dsync_order *o);
@@ -37,6 +36,9 @@ bool look_find_other_name(const struct look *l, const struct uuid *inbox,
                           char out[USER_NAME_MAX + 1]);
 /* Is the account with this INBOX still in the place that was noted for the user `name`? */
 bool look_still_has(const struct look *l, const char *name, const struct uuid *inbox);
+/* Have two names had this INBOX at the same time, as after a `cp` of a directory? Its last name may
+ * then be that of another person. */
+bool look_has_twin(const struct look *l, const struct uuid *inbox);
 void look_note_name(const struct look *l, const struct uuid *inbox);
 
 /* Makes and opens KEPT_ENDED/USER/GUID. */

@@ -667,6 +667,50 @@ def test_a_fire_after_half_a_rename_opens_the_whole_copy(sites, beijing, shangha
         assert eventually(lambda: [ledger.client(user).reads(at=shanghai)]) == [[]]
 
 
+@pytest.mark.seconds(110)
+def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, full):
+    """cp gives two accounts one GUID. One model is disabled, one deleted, and one renamed."""
+    def twin_of(model):
+        twin = ledger.client(f"twin-{model.user}")
+        run("cp", "-aT", beijing.dovecot.home(model.user), beijing.dovecot.home(twin.user))
+        twin.accepted |= model.accepted
+        return twin
+
+    names = [f"{name}@beijing.test" for name in "disabled deleted renamed".split()]
+    office = Office(sites, ledger, full, [*names, CHEN])
+    for site in sites:  # the helpers have noted where the mail is
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=4)
+    disabled, deleted, renamed = models = [ledger.client(name) for name in names]
+    twins = [twin_of(model) for model in models]
+    for model in models:
+        model.appends(at=beijing)
+        sites.wait_until_read_back(model.user)
+    office.disables(disabled.user)
+    office.wait_until(disabled.user, "absent")
+    for twin in twins:
+        office.hires(twin.user)
+    office.all_is_copied()
+    for site in sites:
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.*+"))), equals=3)
+
+    copy_again = office.gets_uncopied_mail(deleted.user)
+    for model in (deleted, renamed):
+        office.disables(model.user)
+    office.wait_until(deleted.user, "absent")
+    copy_again()
+    shutil.rmtree(beijing.dovecot.home(deleted.user))
+    office.moves_directory(renamed, to=f"new-{renamed.user}")
+    for name in names[1:]:
+        office.wait_until(name, "ended")
+
+    beijing.burn()
+    eventually(lambda: held_mail(shanghai), seconds=120)
+    shadows.wait_until_replayed(shanghai)
+    for model in (disabled, renamed):
+        office.enables(model)
+    office.all_is_well(at=shanghai)
+
+
 @pytest.mark.full_only
 @pytest.mark.seconds(250)
 def test_user_remove_costs_no_mail_in_a_second_fire(sites, beijing, shanghai, cluster, ledger,
