@@ -15,6 +15,7 @@ struct rename {
     uint64_t since_ms, ended_ms; /* mail to the name between these times belongs to the account */
     uint64_t heir;               /* hash_bytes() of the new name; 0: that is not known */
     uint64_t waits;              /* 1: the directory is renamed, and the new name is not enabled */
+    uint64_t has_twin;           /* 1: another account has had this INBOX, too, as after a `cp` */
 };
 
 /* Those that wait come first, and then the newest. Unused ones are zero, so memcmp() works. */
@@ -23,9 +24,15 @@ struct renames {
     struct rename all[RENAMES_MAX];
 };
 
-/* Replaces what r has of this account. A full list drops its last one. */
+static inline bool rename_leads_on(const struct rename *x)
+{
+    return x->heir != 0 || x->waits != 0;
+}
+
+/* Replaces what r has of this account. A full list drops its last one. An account that was not
+ * renamed is listed only if it has a twin, because no store may take that for its new name. */
 void renames_put(struct renames *r, const struct rename *x);
-/* These two may return NULL. */
+/* These two may return NULL. The second one finds only a rename that leads on. */
 const struct rename *renames_find(const struct renames *r, const struct uuid *inbox);
 const struct rename *renames_find_at(const struct renames *r, uint64_t at_ms);
 /* May one of the accounts still exist? */

@@ -586,9 +586,8 @@ static const struct problem_row {
     {PROBLEM_REPLAY, CAUSE_FORMER,
      "%u delivered {message is|messages are} held, because the recipient's account has "
      "ended since",
-     "see on that host "
-     "whose mail it is: less %n/ownerless/*.eml. MQ-SHADOW-REPLAY in messages.md has the next "
-     "steps"},
+     "see on that host whose mail it is: less %n/ownerless/*.eml. MQ-SHADOW-REPLAY in messages.md "
+     "has the next steps"},
     {PROBLEM_PARTNER_QUEUE, CAUSE_NONE,
      "%u accepted {message waits|messages wait} in the queue at store %n, whose host is silent",
      "if that host is off and stays away, let this one deliver the mail: clusterctl queue takeover "

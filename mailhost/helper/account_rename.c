@@ -197,6 +197,10 @@ static void judge_rename(const struct look *l, bool at_home, int ended, struct a
     bool is_new = recorded == NULL || (has_moved && n->absent_ms > recorded->ended_ms);
     struct rename x = {.inbox = n->inbox, .since_ms = n->ended_ms, .ended_ms = n->absent_ms};
     x = is_new ? x : *recorded;
+    if (recorded != NULL && recorded->has_twin) { /* this store may never have seen the other one */
+        look_note_twin(l, &n->inbox);
+    }
+    x.has_twin = look_has_twin(l, &n->inbox);
     if (find_heir(l, n, name)) {
         x.heir = hash_bytes(HASH_START, name, strlen(name));
         x.waits = false;

@@ -105,13 +105,20 @@ bool look_has_twin(const struct look *l, const struct uuid *inbox)
     return faccessat(l->notes, twin_mark_of(inbox, mark), F_OK, 0) == 0;
 }
 
+void look_note_twin(const struct look *l, const struct uuid *inbox)
+{
+    char mark[2 + UUID_TEXT_SIZE];
+    if (mknodat(l->notes, twin_mark_of(inbox, mark), S_IFREG | 0600, 0) == 0) {
+        fsync(l->notes);
+    }
+}
+
 void look_note_name(const struct look *l, const struct uuid *inbox)
 {
-    char link[2 + UUID_TEXT_SIZE], other[USER_NAME_MAX + 1];
+    char link[1 + UUID_TEXT_SIZE], other[USER_NAME_MAX + 1];
     if (look_find_other_name(l, inbox, other)) {
-        if (look_still_has(l, other, inbox) &&
-            mknodat(l->notes, twin_mark_of(inbox, link), S_IFREG | 0600, 0) == 0) {
-            fsync(l->notes);
+        if (look_still_has(l, other, inbox)) {
+            look_note_twin(l, inbox);
         }
         (void)unlinkat(l->notes, link_of(inbox, link), 0);
     }

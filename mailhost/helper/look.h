@@ -39,6 +39,7 @@ bool look_still_has(const struct look *l, const char *name, const struct uuid *i
 /* Have two names had this INBOX at the same time, as after a `cp` of a directory? Its last name may
  * then be that of another person. */
 bool look_has_twin(const struct look *l, const struct uuid *inbox);
+void look_note_twin(const struct look *l, const struct uuid *inbox);
 void look_note_name(const struct look *l, const struct uuid *inbox);
 
 /* Makes and opens KEPT_ENDED/USER/GUID. */

@@ -693,6 +693,8 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, fu
     for site in sites:
         eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.*+"))), equals=3)
 
+    for mark in shanghai.dovecot.kept.glob(".accounts/.*+"):  # as if the twins had no copy yet
+        mark.unlink()
     copy_again = office.gets_uncopied_mail(deleted.user)
     for model in (deleted, renamed):
         office.disables(model.user)
@@ -702,6 +704,7 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, fu
     office.moves_directory(renamed, to=f"new-{renamed.user}")
     for name in names[1:]:
         office.wait_until(name, "ended")
+    eventually(lambda: len(list(shanghai.dovecot.kept.glob(".accounts/.*+"))) >= 2)
 
     beijing.burn()
     eventually(lambda: held_mail(shanghai), seconds=120)
