@@ -212,12 +212,12 @@ def test_accounts_come_and_go_around_a_fire(sites, beijing, shanghai, cluster, l
         filed, regretted[user] = client.appends(at=beijing, count=2)
         client.moves([filed], to="Work", at=beijing)
         client.reads(at=beijing)
-        if fates[user][0] == "after":  # its shadow outlives the account, and must not be held
-            client.gets_mail(at=beijing)
     office.all_is_copied()
     for user, id in regretted.items():
         ledger.client(user).deletes([id], at=beijing)
         ledger.client(user).accepted.remove(id)
+        if fates[user][0] == "after":  # its shadow outlives the account, and must not be held
+            ledger.client(user).gets_mail(at=beijing)
     office.all_is_copied()
 
     print("Accounts change before the fire. A renamed one keeps its copy.")
