@@ -588,6 +588,9 @@ static const struct problem_row {
      "ended since",
      "see on that host whose mail it is: less %n/ownerless/*.eml. MQ-SHADOW-REPLAY in messages.md "
      "has the next steps"},
+    {PROBLEM_REPLAY, CAUSE_UNREAD,
+     "it is not known whether delivered mail is held, because %n/ownerless cannot be read: %s",
+     "give %n/ownerless to the account of the feed ([feed] user), with the mode 0700"},
     {PROBLEM_PARTNER_QUEUE, CAUSE_NONE,
      "%u accepted {message waits|messages wait} in the queue at store %n, whose host is silent",
      "if that host is off and stays away, let this one deliver the mail: clusterctl queue takeover "

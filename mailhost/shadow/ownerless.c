@@ -37,13 +37,15 @@ static int is_message(const struct dirent *e)
     return fnmatch("*.eml", e->d_name, 0) == 0;
 }
 
-uint64_t ownerless_count(int state)
+enum status ownerless_count(int state, uint64_t *out_n)
 {
     struct dirent **all = NULL;
     int n = scandirat(state, OWNERLESS, &all, is_message, NULL);
+    enum status s = n >= 0 || errno == ENOENT ? OK : status_from_errno(errno);
     for (int i = 0; i < n; i++) {
         free(all[i]);
     }
     free(all);
-    return n > 0 ? (uint64_t)n : 0;
+    *out_n = n > 0 ? (uint64_t)n : 0;
+    return s;
 }

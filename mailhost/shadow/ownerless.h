@@ -16,6 +16,7 @@
  * errno. */
 enum status ownerless_write(int state, const char *id, size_t n, const char *address,
                             struct bytes text);
-uint64_t ownerless_count(int state);
+/* OK, or the status of an errno. The number is then not known, and *out_n is 0. */
+enum status ownerless_count(int state, uint64_t *out_n);
 
 #endif

@@ -59,7 +59,7 @@ enum shadow_flag {
     SHADOW_LISTED = 2,    /* a list of the queue has had it */
     SHADOW_ALARMS = 4,    /* it has vanished, and was accepted for certain */
     SHADOW_TAKEN = 8,     /* this host has taken it over from the partner */
-    SHADOW_COPIED = 16,   /* the trace has the step TRACE_COPIED */
+    SHADOW_COPIED = 16,   /* each delivery is copied, or its account has left */
     SHADOW_WAS_HELD = 32, /* it was on hold when it was last in the queue */
     SHADOW_GIVEN = 64     /* the partner has taken it over, and may not have replayed it yet */
 };

@@ -354,7 +354,8 @@ struct count {
 struct counts {
     struct count unprotected, vanished[SIDES];
     uint64_t unshadowed, unsent, ownerless;
-    uint64_t untaken; /* mail that waits at the partner */
+    uint64_t untaken;    /* mail that waits at the partner */
+    enum status listing; /* of the ownerless mail */
 };
 
 static void count(struct count *c, const struct shadow *x)
@@ -366,7 +367,8 @@ static void count(struct count *c, const struct shadow *x)
 /* A hold may be logged long before its message is accepted. */
 static struct counts count_all(const struct shadows *s)
 {
-    struct counts c = {.ownerless = ownerless_count(s->config->state)};
+    struct counts c = {0};
+    c.listing = ownerless_count(s->config->state, &c.ownerless);
     list_each(at, &s->spool.all)
     {
         const struct shadow *x = container_of(at, struct shadow, link);
@@ -448,8 +450,9 @@ static void say_problems(struct shadows *s, const struct counts *c)
                 (struct problem_facts){r->failed_id[0] != '\0' ? CAUSE_REFUSED : CAUSE_NONE,
                                        {r->failed_id, r->failed_why},
                                        {r->left}});
-    set_problem(s, PROBLEM_REPLAY, "held", c->ownerless > 0,
-                (struct problem_facts){CAUSE_FORMER, {directory}, {c->ownerless}});
+    set_problem(s, PROBLEM_REPLAY, "held", c->ownerless > 0 || c->listing != OK,
+                c->listing == OK ? (struct problem_facts){CAUSE_FORMER, {directory}, {c->ownerless}}
+                                 : (struct problem_facts){CAUSE_UNREAD, {directory}, {c->listing}});
     set_problem(s, PROBLEM_EMERGENCY, "", wall_ms() < s->emergency_until_ms,
                 (struct problem_facts){.numbers = {s->emergency_until_ms}});
 }
@@ -473,7 +476,8 @@ static void sum_up(struct shadows *s, const struct counts *c)
     m->trusts_partner = s->intake.complete;
     m->unprotected = c->unprotected.n + c->vanished[SIDE_PARTNER].n + s->replay.left + c->ownerless;
     m->unshadowed = c->unshadowed;
-    m->protected_ms = s->mirror.protected_ms = known ? known_ms : 0;
+    s->mirror.protected_ms = known ? known_ms : 0;
+    m->protected_ms = c->listing == OK ? s->mirror.protected_ms : 0;
     m->own = spool->files[SIDE_OWN];
     m->of_partner = spool->files[SIDE_PARTNER];
     m->bytes = spool->bytes;
