@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/hash.h"
 #include "base/log_line.h"
 #include "base/text.h"
 #include "mailhost/cluster/user_record.h"
@@ -189,18 +188,38 @@ static void tell(struct accounts *a, struct home_user *u, enum home_word word)
     (void)user_record_confirm(&t->call, a->homes->uplink, &m);
 }
 
-/* ---- accounts from before the first look ---- */
+/* ---- mail that no user has ---- */
+
+/* line: one of the n lines that name a wanted copy. */
+static void say_wanted(struct accounts *a, const char *line, uint64_t n)
+{
+    char user[USER_NAME_MAX + 1];
+    if (n == 0) {
+        problem_clear(a->homes->problems, PROBLEM_ABSENT, "wanted");
+        return;
+    }
+    const char *directory = strchr(line, '/');
+    text_format(user, sizeof(user), "%.*s", (int)(directory - line), line);
+    problem_raise(a->homes->problems, PROBLEM_ABSENT, "wanted", clock_wall_ms(&clock_system),
+                  &(struct problem_facts){CAUSE_BEHIND, {directory, user}, {n}});
+}
 
 static void on_searched(struct accounts *a, struct buffer *names)
 {
     char *rest = buffer_append(names, "", 1) == OK ? (char *)names->data : NULL;
-    const char *name, *one = NULL;
-    uint64_t n = 0;
+    const char *name, *one = NULL, *wanted = NULL;
+    uint64_t n = 0, wanted_n = 0;
     while ((name = strsep(&rest, "\n")) != NULL && rest != NULL) {
-        if (is_missing(a, roster_find(a->roster, name)) &&
-            feed_config_follows(a->homes->config, name)) {
+        if (strchr(name, '/') != NULL) {
+            wanted = name;
+            wanted_n++;
+        } else if (is_missing(a, roster_find(a->roster, name)) &&
+                   feed_config_follows(a->homes->config, name)) {
             one = n++ == 0 ? name : one;
         }
+    }
+    if (name != NULL) {
+        say_wanted(a, wanted, wanted_n);
     }
     bool is_whole = name != NULL && strcmp(name, ORPHANS_END) == 0;
     a->has_searched |= n > 0 || is_whole;
@@ -209,11 +228,19 @@ static void on_searched(struct accounts *a, struct buffer *names)
                       &(struct problem_facts){.names = {one, one}, .numbers = {n}});
     } else if (is_whole) {
         problem_clear(a->homes->problems, PROBLEM_ORPHANS, "");
-        a->search_ms = uv_now(a->homes->loop) + ACCOUNTS_AGAIN_MS;
+        a->search_ms = wanted_n == 0 && a->searched != 0 /* else it is asked for again */
+                           ? uv_now(a->homes->loop) + ACCOUNTS_AGAIN_MS
+                           : 0;
     }
 }
 
-/* Each sweep searches, until a whole list has no orphan. */
+void accounts_search_soon(struct accounts *a)
+{
+    a->searched = 0;
+    a->search_ms = 0;
+}
+
+/* Each sweep searches, until a whole list has no orphan and no wanted copy. */
 static void search(struct accounts *a)
 {
     if (a->copies && a->any != NULL && a->searched != *a->sweep &&
@@ -271,6 +298,9 @@ static void on_looked(struct dsync *d)
     if (!a->has_searched && !uuid_equal(&u->account.found.inbox, &answer.inbox)) {
         a->searched = 0; /* the new note shows where to search */
     }
+    if (u->account.settled_ms != a->question.ended_ms) {
+        a->search_ms = 0; /* a wanted copy may have gone to the ended accounts */
+    }
     u->account.found = answer;
     u->account.settled_ms = a->question.ended_ms;
     u->account.visited = a->inbox;
@@ -318,20 +348,6 @@ static uint64_t reported_ms(const struct accounts *a, const struct feed_user *li
     return ms != 0 ? clock_wall_ms(&clock_system) - (uv_now(a->homes->loop) - ms) : 0;
 }
 
-struct former {
-    uint64_t heir;
-    struct account_question *question;
-};
-
-static void find_former(void *arg, struct home_user *u)
-{
-    const struct former *f = arg;
-    const struct rename *x = renames_find(&u->account.renames, &f->question->inbox);
-    if (x != NULL && x->heir == f->heir && !u->homeless) {
-        text_format(f->question->former, sizeof(f->question->former), "%s", u->name);
-    }
-}
-
 static void look(struct accounts *a, struct home_user *u)
 {
     const struct feed_user *listed = roster_find(a->roster, u->name);
@@ -366,8 +382,8 @@ static void look(struct accounts *a, struct home_user *u)
     q.inbox = uuid_zero(&q.inbox) && !u->account.doubted ? u->account.successor : q.inbox;
     if (!uuid_zero(&q.inbox) && !uuid_equal(&q.inbox, &u->account.found.inbox) &&
         (list_linked(&u->move) || u->home.unraised)) {
-        homes_each(a->homes, find_former,
-                   &(struct former){hash_bytes(HASH_START, u->name, strlen(u->name)), &q});
+        const struct home_user *former = homes_find_former(a->homes, u->name, &q.inbox);
+        text_format(q.former, sizeof(q.former), "%s", former != NULL ? former->name : "");
     }
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {

@@ -5,7 +5,8 @@
  *   (mailhost/helper/account.h) -> the home tells the record what has changed
  *
  * Dovecot cannot copy an absent account, so a problem names those that lack a whole copy. Another
- * one names those that were absent before the first look (mailhost/helper/orphans.h).
+ * one names those that were absent before the first look, and a third the copies that a failover
+ * has left under a former name (mailhost/helper/orphans.h).
  *
  * One look runs at a time. After any failure the next sweep brings the user up again. */
 #ifndef MQ_MAILHOST_ACCOUNTS_H
@@ -64,6 +65,8 @@ void accounts_doubt(struct accounts *a, struct home_user *u);
 bool accounts_seek(struct accounts *a, struct home_user *u, struct uuid inbox);
 /* False while the name may have another owner than the record says. */
 bool accounts_know_owner(const struct accounts *a, const struct home_user *u);
+/* The helper may have marked a copy with KEPT_WANTED. */
+void accounts_search_soon(struct accounts *a);
 void accounts_swept(struct accounts *a);
 /* To be called often. */
 void accounts_tick(struct accounts *a);

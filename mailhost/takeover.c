@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/log_line.h"
+#include "base/text.h"
 #include "mailhost/dovecot/doveadm.h"
 #include "mailhost/helper/uidvalidity.h"
 
@@ -193,9 +194,10 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
         u->facts.recorded++;
         u->facts.behind |= is_behind(u, m, here);
         if (home != NULL && home != here && strcmp(m->name, "INBOX") == 0) {
+            u->inbox = uuid_of(m->guid.data, m->guid.len);
             u->facts.unchecked &= b == NULL;
-            u->facts.unsought = b == NULL && accounts_seek(u->takeover->accounts, u->user,
-                                                           uuid_of(m->guid.data, m->guid.len));
+            u->facts.unsought =
+                b == NULL && accounts_seek(u->takeover->accounts, u->user, u->inbox);
         }
         u->facts.foreign_inbox |= b != NULL && is_of_former_owner(u, m);
         u->facts.foreign_mail |= b != NULL && home == NULL && here != NULL && here->messages > 0;
@@ -247,8 +249,14 @@ static enum status raise_next(struct takeover_user *u)
 static enum status settle(struct takeover_user *u)
 {
     note_uidvalidity(u, 0); /* the record may have no mailbox */
-    return dsync_start(&u->lane->dsync, DSYNC_SETTLE, u->user->name,
-                       &(struct dsync_mailbox){.uidvalidity = u->uidvalidity}, NULL);
+    struct dsync_mailbox m = {.uidvalidity = u->uidvalidity};
+    if (u->lacks && !uuid_zero(&u->inbox)) {
+        m.source = u->inbox;
+        const struct home_user *former =
+            homes_find_former(u->takeover->homes, u->user->name, &m.source);
+        text_format(m.name, sizeof(m.name), "%s", former != NULL ? former->name : "");
+    }
+    return dsync_start(&u->lane->dsync, DSYNC_SETTLE, u->user->name, &m, NULL);
 }
 
 /* ---- the new home ---- */
@@ -348,6 +356,9 @@ static void over(struct takeover_user *u, enum takeover_step end, enum status st
         if (u->user->move_generation == u->generation) { /* else there is a later order */
             homes_moved(t->homes, u->user);
         }
+        if (u->lacks) {
+            accounts_search_soon(t->accounts);
+        }
         homes_ask(t->homes, u->user->name);
         t->taken(t, u->user->name);
     } else if (end != TAKEOVER_WITHDRAWN) {
@@ -359,6 +370,7 @@ static void over(struct takeover_user *u, enum takeover_step end, enum status st
     free(u->boxes);
     u->boxes = NULL;
     u->user = NULL;
+    u->inbox = (struct uuid){0};
     u->uidvalidity = 0;
     u->unknown = false;
     u->facts = (struct takeover_facts){0};

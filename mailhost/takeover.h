@@ -54,6 +54,7 @@ struct takeover_user {
     uint64_t check_ms;    /* until then it also waits for homes_checked() */
     bool unknown;         /* Dovecot has no such user */
     bool lacks;           /* this store lacks some mail of the old home */
+    struct uuid inbox;    /* of the old home; or zero */
     uint32_t uidvalidity; /* new folders must get a higher one */
     struct takeover_box *boxes;
     struct takeover_lane *lane; /* NULL: it has none */

@@ -474,6 +474,11 @@ static const struct problem_row {
      "the last mail of %u renamed {account|accounts} is at one site only, and waits for the new "
      "{name:|names; one was} %n",
      "enable the name to which you have moved the directory of %n. " OR_REMOVE("that directory")},
+    {PROBLEM_ABSENT, CAUSE_BEHIND,
+     "a failover has opened %u {user|users} without the copy that a former name has here. %n/0 may "
+     "have mail that %n lacks",
+     "bring that mail back as MQ-COPY-ABSENT in messages.md says. Then let the copy expire: "
+     "rm %n/wanted"},
     {PROBLEM_ORPHANS, CAUSE_NONE,
      "%u mail {directory is|directories are} not copied, because Dovecot knows no such "
      "{account:|accounts; one is} %n",

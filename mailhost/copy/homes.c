@@ -114,16 +114,16 @@ struct home_user *homes_find_heir(const struct homes *h, uint64_t heir)
 }
 
 const struct home_user *homes_find_former(const struct homes *h, const char *user,
-                                          struct uuid *out_inbox)
+                                          struct uuid *inbox)
 {
     uint64_t heir = hash_of(user);
     list_each(at, &h->renamed)
     {
-        const struct home_user *u = container_of(at, struct home_user, account.waits);
+        const struct home_user *u = container_of(at, struct home_user, account.renamed);
         const struct renames *r = &u->account.renames;
         for (const struct rename *x = r->all; x < r->all + r->n && !u->homeless; x++) {
-            if (x->waits && x->heir == heir) {
-                *out_inbox = x->inbox;
+            if (x->heir == heir && (uuid_zero(inbox) ? x->waits : uuid_equal(&x->inbox, inbox))) {
+                *inbox = x->inbox;
                 return u;
             }
         }
@@ -461,12 +461,13 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
                    p.home.unraised != before.unraised;
     bool is_news = u->read_ms == 0 || p.home.changed_ms != before.changed_ms;
     bool forgot = row->absences != u->account.absences;
-    (void)renames_decode((struct bytes){row->renames.data, row->renames.len}, &u->account.renames);
-    bool waits = renames_wait(&u->account.renames);
-    if (forgot || row->account != u->account.recorded || waits != list_linked(&u->account.waits)) {
+    struct renames *renames = &u->account.renames;
+    bool waited = renames_wait(renames);
+    (void)renames_decode((struct bytes){row->renames.data, row->renames.len}, renames);
+    if (forgot || row->account != u->account.recorded || waited != renames_wait(renames)) {
         u->account.forgot_ms = row->changed_ms;
     }
-    set_member(&h->renamed, &h->renamed_n, &u->account.waits, waits);
+    set_member(&h->renamed, &h->renamed_n, &u->account.renamed, renames_lead_on(renames));
     u->account.recorded = row->account < ACCOUNTS ? (enum account_state)row->account : ACCOUNT_OPEN;
     u->account.ended_ms = row->ended_ms;
     u->account.unsure_ms = row->unsure_ms;

@@ -73,8 +73,8 @@ struct home_user {
         enum uncopied uncopied;
         bool doubted;
         struct renames renames;
-        struct list waits;  /* homes->renamed: one of the renames waits */
-        uint64_t forgot_ms; /* replicated time. The safe times do not cover mail from before */
+        struct list renamed; /* homes->renamed: one of the renames leads on */
+        uint64_t forgot_ms;  /* replicated time. The safe times do not cover mail from before */
         struct account_answer found; /* by the last look of the helper */
         uint64_t found_ms;           /* since when the looks find that state */
         uint64_t looked_ms;          /* 0: there was no look */
@@ -178,9 +178,10 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 struct home_user *homes_find(const struct homes *h, const char *user);
 /* The user whose name has this hash, as in struct rename; or NULL. */
 struct home_user *homes_find_heir(const struct homes *h, uint64_t heir);
-/* The former name of the account whose renamed directory waits for this name; or NULL. */
+/* The former name of the account that was renamed to this name, and has *inbox; or NULL. If *inbox
+ * is zero, this finds the account whose directory still waits for the name, and sets *inbox. */
 const struct home_user *homes_find_former(const struct homes *h, const char *user,
-                                          struct uuid *out_inbox);
+                                          struct uuid *inbox);
 /* May the store `from` write the user's mail to this one? The run waits since since_ms, by the
  * loop's clock. DONE: yes. AGAIN: a question or a sync is under way, so ask again soon. Else
  * NOT_HOME, NO_HOME or UNSURE. */

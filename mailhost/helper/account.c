@@ -391,6 +391,18 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     return done;
 }
 
+bool account_keep_former(struct doveadm_server *s, const struct dsync_order *o)
+{
+    static struct look l;
+    if (uuid_zero(&o->mailbox.source)) {
+        return true;
+    }
+    look_open(&l, s, o);
+    bool done = account_rename_want(&l, &o->mailbox.source, o->mailbox.name);
+    look_close(&l);
+    return done;
+}
+
 bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox)
 {
     static struct look l;

@@ -10,6 +10,7 @@
  *   the mail has only moved      the same, but no copy expires before it has its new name
  *   its INBOX has another name   the account was renamed, and takes its copy and kept mail along
  *   that was at another home     the former home treats its renamed directory as a copy
+ *   it opens without its copy    that copy does not expire, and `status` names it (orphans.h)
  *   mail is older than all notes the feed asks the record whether it is the user's
  *
  * An absent account does not end while its disk is not mounted. It never ends if most other users
@@ -31,6 +32,8 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o,
  * identifies no account. false: the run must wait until a former name of the account has ended. If
  * the copy cannot be renamed then, the run copies all mail again. */
 bool account_prepare(struct doveadm_server *s, const struct dsync_order *o);
+/* Before DSYNC_SETTLE: keeps the copy that a former name may have of o->mailbox.source. */
+bool account_keep_former(struct doveadm_server *s, const struct dsync_order *o);
 /* For `mailfeed erase`: is the noted mail of s->user still there? The results may be empty. */
 bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox);
 

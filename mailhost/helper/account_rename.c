@@ -1,6 +1,7 @@
 #include "mailhost/helper/account_rename.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -144,6 +145,27 @@ bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_le
     if (done) {
         look_note_name(l, inbox);
     }
+    return done;
+}
+
+/* A copy moves from its place to the ended accounts, so the search goes in that order. */
+bool account_rename_want(struct look *l, const struct uuid *inbox, const char *recorded)
+{
+    char name[USER_NAME_MAX + 1], guid[UUID_TEXT_SIZE], copy[PATH_MAX];
+    text_format(name, sizeof(name), "%s", recorded);
+    if (name[0] == '\0' && (look_has_twin(l, inbox) || !look_find_other_name(l, inbox, name))) {
+        return true;
+    }
+    uuid_format(inbox, guid);
+    text_format(copy, sizeof(copy), KEPT_ENDED "/%s/%s/0", name, guid);
+    if (!look_still_has(l, name, inbox) && faccessat(l->top, copy, F_OK, 0) != 0) {
+        return true;
+    }
+    int ended = look_open_ended(l, name, inbox, false);
+    bool done = ((symlinkat(l->dovecot->user, ended, KEPT_WANTED) == 0 || errno == EEXIST) &&
+                 fsync(ended) == 0) ||
+                look_cannot_note(l);
+    close(ended);
     return done;
 }
 

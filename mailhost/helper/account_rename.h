@@ -10,6 +10,9 @@
  * former name may then be the user's own. A twin takes only what the record names. */
 bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left,
                            const char *recorded);
+/* The user is opened without some mail of the home. If a former name still has a copy of the
+ * account, that copy gets the mark KEPT_WANTED. The arguments are as above. It needs no lock. */
+bool account_rename_want(struct look *l, const struct uuid *inbox, const char *recorded);
 /* At a former home: moves away a renamed directory that lies under the name of a later owner. */
 bool account_rename_give_up(struct look *l, const struct account_question *q);
 /* Returns the renames of the question, with all that this store knows of them. */

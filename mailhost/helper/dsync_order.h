@@ -30,8 +30,9 @@ enum dsync_task {
     DSYNC_CONNECT, /* connects to Dovecot. It has no answer */
     DSYNC_WHY,     /* fails with the error that Dovecot has logged in the last run, if any */
     DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
-    DSYNC_SETTLE,  /* new folders get more than `uidvalidity`, and all raises reach the disk */
-    DSYNC_PROBE,   /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
+    /* If this store lacks mail, `source` is the home's INBOX, and `name` its former user or "": */
+    DSYNC_SETTLE, /* new folders get more than `uidvalidity`, and all raises reach the disk */
+    DSYNC_PROBE,  /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
     /* No runs. The text of DSYNC_OK has these values (doveadm_value): */
     DSYNC_LIST, /* of each mailbox: name, messages, UIDNEXT, UIDVALIDITY, HIGHESTMODSEQ, GUID */
     DSYNC_OWN,  /* the name of each mailbox in the namespace of the INBOX */

@@ -316,6 +316,7 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
            IS_STRING(o->mailbox.name) && IS_STRING(o->names.prefix) &&
            o->account.renames.n <= RENAMES_MAX && IS_STRING(o->account.former) &&
            kept_takes_user(o->account.former) &&
+           (o->task != DSYNC_SETTLE || kept_takes_user(o->mailbox.name)) &&
            text_n <= (uids ? UID_SET_BYTES_MAX : DSYNC_STATE_MAX) &&
            (o->task == DSYNC_STAMPS || o->task == DSYNC_RECEIVED ||
             strspn(text, uids ? "0123456789:," : base64) == text_n);
@@ -377,7 +378,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_RAISE:
             return work_folder_raise(s, o, o->mailbox.name);
         case DSYNC_SETTLE:
-            return work_folder_settle(s, o);
+            return account_keep_former(s, o) && work_folder_settle(s, o);
         case DSYNC_PROBE:
             return work_folder_probe(s, o);
         case DSYNC_LEND:

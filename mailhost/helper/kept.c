@@ -328,6 +328,13 @@ static bool erase_tree(int parent, const char *name, unsigned depth, bool remove
     return erased && (!removes || unlinkat(parent, name, flags) == 0);
 }
 
+static bool lacks_mark(int parent, const char *account, const char *mark)
+{
+    char path[PATH_MAX];
+    text_format(path, sizeof(path), "%s/%s", account, mark);
+    return faccessat(parent, path, F_OK, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT;
+}
+
 /* The directory of an account has the time of its end. */
 static void expire_ended(int top, time_t before)
 {
@@ -336,9 +343,9 @@ static void expire_ended(int top, time_t before)
     for (const char *user; (user = next_name(all)) != NULL;) {
         DIR *d = open_directory(dirfd(all), user);
         for (const char *account; (account = next_name(d)) != NULL;) {
-            char held[PATH_MAX];
-            text_format(held, sizeof(held), "%s/" KEPT_HELD, account);
-            (void)(is_older(dirfd(d), account, before) && faccessat(dirfd(d), held, F_OK, 0) != 0 &&
+            (void)(is_older(dirfd(d), account, before) &&
+                   lacks_mark(dirfd(d), account, KEPT_HELD) &&
+                   lacks_mark(dirfd(d), account, KEPT_WANTED) &&
                    erase_tree(dirfd(d), account, 0, true, &files));
         }
         if (d != NULL) {

@@ -32,6 +32,9 @@
 #define KEPT_ENDED      ".ended"
 #define KEPT_ENDED_NOTE "note" /* in the directory of an ended account */
 #define KEPT_HELD       "held" /* an empty file; an account with it does not expire */
+/* A link whose text is the name of a user who may lack this copy. The account does not expire until
+ * the administrator removes the link. */
+#define KEPT_WANTED "wanted"
 /* A copy on another disk stays there under a name that begins so. KEPT_ENDED has a link to it. */
 #define KEPT_BESIDE ".mailquorum-ended-"
 

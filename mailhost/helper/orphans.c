@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <libgen.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
@@ -81,6 +82,24 @@ static void read_ended(struct search *x, const char *kept_directory)
     globfree(&found);
 }
 
+/* An account that still has its former name is not listed, because that name has the copy. */
+static void add_wanted(const char *kept_directory, struct sentence *out)
+{
+    char path[PATH_MAX], user[USER_NAME_MAX];
+    glob_t found = {0};
+    text_format(path, sizeof(path), "%s/" KEPT_ENDED "/*/*/0", kept_directory);
+    (void)glob(path, GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        const char *ended = dirname(found.gl_pathv[i]);
+        text_format(path, sizeof(path), "%s/" KEPT_WANTED, ended);
+        ssize_t n = readlink(path, user, sizeof(user));
+        if (n > 0) {
+            sentence_add(out, "%.*s%s\n", (int)n, user, ended);
+        }
+    }
+    globfree(&found);
+}
+
 static void add_names(const struct search *x, const struct layout *l, struct sentence *out)
 {
     char name[USER_NAME_MAX + 1];
@@ -116,6 +135,7 @@ bool orphans_list(struct doveadm_server *s, char out[DSYNC_STATE_MAX + 1])
     }
     closedir(d);
     read_ended(&x, s->config->kept_directory);
+    add_wanted(s->config->kept_directory, &names);
     for (unsigned i = 0; i < x.layouts_n; i++) {
         add_names(&x, &x.layouts[i], &names);
     }

@@ -532,6 +532,10 @@ def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beij
     hint = eventually(lambda: re.search(r"held.*less (\S+)/\*\.eml", cluster.details()))
     assert {file.parent for file in waiting} == {Path(hint[1])} and held() == waiting
     assert shadows.said_by(shanghai)["unprotected"] >= len(waiting)
+    Path(hint[1]).chmod(0)
+    eventually(lambda: "not known whether delivered mail is held" in cluster.details())
+    assert shadows.said_by(shanghai)["protected_up_to"] is None
+    Path(hint[1]).chmod(0o700)
     eventually(shanghai.postfix.queue, equals=[])  # `postsuper -H ALL` has nothing to release
     for file, id in waiting.items():
         if id == ownerless:
@@ -624,39 +628,48 @@ def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shan
     assert doubled <= {right.user}  # renamed after its replay, as docs/shadows.md says
 
 
-@pytest.mark.seconds(60, full=150)
+@pytest.mark.seconds(90, full=180)
 @pytest.mark.parametrize("later", [0, pytest.param(70, marks=pytest.mark.full_only)])
 def test_a_fire_after_half_a_rename_opens_the_whole_copy(sites, beijing, shanghai, cluster, ledger,
                                                          full, later):
-    """Both former names stay in the user database.
+    """The former names stay in the user database.
 
     Boris' directory is renamed. Anna's goes to another disk, so only a person can end her old name.
+    So does that of a third user, whom the administrator opens too early.
     """
     def copy_of(user):
         return (shanghai.dovecot.home(user) / "Maildir").stat().st_ino
 
-    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, "a@beijing.test", "b@beijing.test"])
+    third = "third@beijing.test"
+    stay = [f"{name}@beijing.test" for name in "abcd"]
+    office = Office(sites, ledger, full, [ANNA, BORIS, third, CHEN, *stay])
     for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=5)
-    anna, boris = ledger.forget(ANNA), ledger.forget(BORIS)
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=8)
+    anna, boris, early = map(ledger.forget, (ANNA, BORIS, third))
     whole = [copy_of(ANNA), copy_of(BORIS)]
-    anna.user, boris.user = f"new-{ANNA}", f"new-{BORIS}"
     home = beijing.dovecot.home
-    run("cp", "-a", home(ANNA), home(anna.user))
-    home(ANNA).rename(home("spare"))
-    home(BORIS).rename(home(boris.user))
-    eventually(lambda: "another person's" in cluster.screen(f"home show {BORIS}"))
-    for client in (anna, boris):
+    for user in (ANNA, third):
+        run("cp", "-a", home(user), home(f"new-{user}"))
+        home(user).rename(home(f"spare-{user}"))
+    home(BORIS).rename(home(f"new-{BORIS}"))
+    for user in (ANNA, BORIS, third):
+        eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
+    for client in (anna, boris, early):
+        client.user = f"new-{client.user}"
         office.database.add(client.user)
         ledger.admit(client)
     sites.wait_until_equal(boris.user)
-    eventually(lambda: f"former name {ANNA}" in beijing.feed.log())
+    for user in (ANNA, third):
+        eventually(lambda: f"former name {user}" in beijing.feed.log())
     seen = time.time()
     eventually(lambda: time.time() > seen + later, seconds=later + 10)
     assert shanghai.dovecot.number(anna.user, "messages") == 0
 
     beijing.burn()
     eventually(lambda: ledger.client("a@beijing.test").logs_in(shanghai), seconds=120)
+    shanghai.dovecot.adm(f"save -u {early.user}", input="Subject: welcome\n\nhello\n")
+    eventually(lambda: early.logs_in(shanghai), seconds=120)
+    cluster.change(f"held release {third}", confirm=third)
     eventually(lambda: f"held release {ANNA}" in cluster.findings()["MQ-HOME-WAITS"]["hint"])
     assert not anna.logs_in(shanghai) and not ledger.client(ANNA).logs_in(shanghai)
     cluster.change(f"held release {ANNA}", confirm=ANNA)
@@ -666,9 +679,23 @@ def test_a_fire_after_half_a_rename_opens_the_whole_copy(sites, beijing, shangha
     for user in (ANNA, BORIS):
         assert eventually(lambda: [ledger.client(user).reads(at=shanghai)]) == [[]]
 
+    print("The third copy outlasts the retention, and status names it until it is imported.")
+    shanghai.feed.crash()
+    shanghai.feed.settings["copy.retention"] = "2s"
+    shanghai.feed.start()
+    eventually(lambda: not (shanghai.dovecot.kept / ".ended" / ANNA).exists())
+    mark = Path(eventually(lambda: re.search(r"rm (/\S+/wanted)", cluster.details()))[1])
+    assert ended(shanghai, third) == [mark.with_name("0")]
+    old_mail = shanghai.dovecot.home("old-mail")
+    run("cp", "-a", mark.with_name("0") / "Maildir", old_mail)
+    shanghai.dovecot.adm(f"import -u {early.user} maildir:{old_mail} Old all")
+    assert early.accepted <= set(early.reads(at=shanghai))
+    mark.unlink()
+    eventually(lambda: "MQ-COPY-ABSENT" not in cluster.findings() and not ended(shanghai, third))
+
 
 @pytest.mark.seconds(110)
-def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, full):
+def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, cluster, ledger, full):
     """cp gives two accounts one GUID. One model is disabled, one deleted, and one renamed."""
     def twin_of(model):
         twin = ledger.client(f"twin-{model.user}")
@@ -706,12 +733,27 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, fu
         office.wait_until(name, "ended")
     eventually(lambda: len(list(shanghai.dovecot.kept.glob(".accounts/.*+"))) >= 2)
 
-    beijing.burn()
-    eventually(lambda: held_mail(shanghai), seconds=120)
+    print("A twin is renamed, and its new copy is behind. The feed dies when it holds a message.")
+    behind, former = twins[1], twins[1].user
+    office.renames(former, to=f"new-{former}", at=beijing)
+    sites.wait_until_equal(behind.user)
+    copy_again = office.gets_uncopied_mail(behind.user)
+    ownerless = shanghai.feed.settings["feed.state_directory"] / "ownerless"
+    with shanghai.feed.crashes_in_rename(ownerless, at="exit", of_helper=False) as renames:
+        beijing.burn()
+        copy_again()
+        eventually(lambda: renames() and held_mail(shanghai), seconds=120)
+    [file] = held_mail(shanghai)
+    file.unlink()  # its directory was not synced, so a power cut would have taken it
+    eventually(lambda: held_mail(shanghai), equals=[file])
     shadows.wait_until_replayed(shanghai)
     for model in (disabled, renamed):
         office.enables(model)
     office.all_is_well(at=shanghai)
+    [copy] = ended(shanghai, former)
+    eventually(lambda: f"{copy} may have mail that {behind.user} lacks" in cluster.details())
+    [of_the_other] = ended(shanghai, deleted.user)
+    assert not of_the_other.with_name("wanted").is_symlink()
 
 
 @pytest.mark.full_only

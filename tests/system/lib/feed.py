@@ -73,8 +73,8 @@ class Feed(Process):
         self.kill(children=False)
 
     @contextlib.contextmanager
-    def crashes_in_rename(self, name, at="enter"):
-        """Each rename(2) of the helper with this name waits 5 s at its "enter" or "exit".
+    def crashes_in_rename(self, name, at="enter", of_helper=True):
+        """Each rename(2) with this name or directory waits 5 s at its "enter" or "exit".
 
         Gives a function that counts the renames which have begun. At the end all processes get
         kill -9, and the feed starts again.
@@ -86,7 +86,7 @@ class Feed(Process):
         strace, calls = Process(self.lab, "strace"), "renameat,renameat2"
         strace.spawn("strace", "-f", "--quiet=exit", "-P", name, "-e", f"trace={calls}",
                      "--signal=none", "-e", f"inject={calls}:delay_{at}=5s",
-                     "-p", ",".join(below(self.pid)))
+                     "-p", ",".join(below(self.pid)) if of_helper else self.pid)
         try:
             eventually(lambda: "attached" in strace.log())
             yield lambda: strace.log().count("renameat(")
