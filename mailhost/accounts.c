@@ -47,8 +47,8 @@ enum accounts_work accounts_plan(const struct accounts_facts *f)
                    : ACCOUNTS_NOTHING;
     }
     if (f->unsettled || accounts_must_tell(f) || f->missing != was_missing ||
-        f->found == ACCOUNT_ENDED || f->renamed != f->was_renamed || accounts_must_ask(f) ||
-        (f->unasked && f->asked)) {
+        f->found == ACCOUNT_ENDED || f->renamed != f->was_renamed || f->heirs_differ ||
+        accounts_must_ask(f) || (f->unasked && f->asked)) {
         return ACCOUNTS_LOOK;
     }
     if (!f->missing) {
@@ -101,6 +101,20 @@ static bool is_missing(const struct accounts *a, const struct feed_user *listed)
     return listed == NULL || (int32_t)(listed->seen - *a->sweep) < 0 || listed->unknown > 0;
 }
 
+/* An account can be disabled before its new name has taken the copy. */
+static uint8_t dormant_heirs(const struct accounts *a, const struct home_user *u)
+{
+    const struct renames *r = &u->account.renames;
+    uint8_t bits = 0;
+    for (unsigned i = 0; i < r->n; i++) {
+        const struct home_user *heir = homes_find_heir(a->homes, r->all[i].heir);
+        if (heir != NULL && heir->account.recorded == ACCOUNT_ABSENT) {
+            bits |= (uint8_t)(1u << i);
+        }
+    }
+    return bits;
+}
+
 static struct accounts_facts facts_of(const struct accounts *a, const struct home_user *u)
 {
     const struct feed_user *listed = roster_find(a->roster, u->name);
@@ -113,6 +127,7 @@ static struct accounts_facts facts_of(const struct accounts *a, const struct hom
         .has_mail = !uuid_zero(&u->account.found.inbox) || renames_wait(&u->account.found.renames),
         .renamed = renames_wait(&u->account.renames),
         .was_renamed = u->account.was_renamed,
+        .heirs_differ = dormant_heirs(a, u) != u->account.dormant,
         .has_news = has_news(a, u),
         .unasked = u->account.found.unasked != 0,
         .asked = u->account.asked || (is_at_home(a, u) && !u->home.unraised),
@@ -247,6 +262,7 @@ static void search(struct accounts *a)
         uv_now(a->homes->loop) >= a->search_ms &&
         dsync_start(&a->helper, DSYNC_ORPHANS, a->any->name, NULL, NULL) == OK) {
         a->searched = *a->sweep;
+        a->has_begun = true;
         a->user = a->any;
     }
 }
@@ -306,6 +322,7 @@ static void on_looked(struct dsync *d)
     u->account.visited = a->inbox;
     u->account.was_replaced = a->question.replaced;
     u->account.was_renamed = renames_wait(&a->question.renames);
+    u->account.dormant = a->question.dormant;
     u->account.was_sought |=
         uuid_equal(&a->question.inbox, &u->account.sought) && answer.awaited == 0;
     u->account.looked_ms = uv_now(d->loop);
@@ -359,6 +376,7 @@ static void look(struct accounts *a, struct home_user *u)
                                                     : UINT64_MAX,
                                  .renames = u->account.renames,
                                  .successor = u->account.successor,
+                                 .dormant = dormant_heirs(a, u),
                                  .at_home = f.at_home,
                                  .forgotten = f.forgotten,
                                  .replaced = !f.missing && listed->inbox_replaced,
@@ -486,6 +504,9 @@ void accounts_tick(struct accounts *a)
     if (a->is_on && uv_now(a->homes->loop) >= a->count_ms &&
         (a->recounts || (a->named != NULL && a->named->homeless))) {
         say_problems(a);
+    }
+    if (a->is_on && a->user == NULL && !a->has_begun) {
+        search(a); /* a wanted copy must not wait for the looks at all users */
     }
     while ((first = list_pop(&a->later)) != NULL) {
         list_push_front(&a->due, first);

@@ -48,6 +48,7 @@ struct accounts {
     bool recounts;                 /* the problem may be out of date */
     uint64_t count_ms;             /* it is not renewed before then */
     struct home_user *any;         /* each order to the helper needs the name of a user */
+    bool has_begun;                /* a search has been started */
     bool has_searched;             /* a search has shown whether there are orphans */
     uint32_t searched;             /* the sweep of the last search for orphans */
     uint64_t search_ms;            /* the next one is not before then */
@@ -83,11 +84,12 @@ struct accounts_facts {
     bool forgotten; /* the record has no home of the user, as after `clusterctl user remove` */
     bool has_mail;  /* at the last look; perhaps in a directory that waits for its new name */
     bool renamed;   /* the record says that a renamed directory waits for its new name */
-    bool was_renamed; /* it said so at the last look */
-    bool has_news;    /* the record lacks something else that the last look has found */
-    bool unasked;     /* this store has found old mail under the name (struct account_answer) */
-    bool asked;       /* the record has judged that mail */
-    bool takes_over;  /* a failover brings the user here */
+    bool was_renamed;  /* it said so at the last look */
+    bool heirs_differ; /* a new name was disabled or enabled since the last look */
+    bool has_news;     /* the record lacks something else that the last look has found */
+    bool unasked;      /* this store has found old mail under the name (struct account_answer) */
+    bool asked;        /* the record has judged that mail */
+    bool takes_over;   /* a failover brings the user here */
     bool looked;
     enum account_state found, recorded;
 };

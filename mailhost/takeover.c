@@ -249,9 +249,12 @@ static enum status raise_next(struct takeover_user *u)
 static enum status settle(struct takeover_user *u)
 {
     note_uidvalidity(u, 0); /* the record may have no mailbox */
-    struct dsync_mailbox m = {.uidvalidity = u->uidvalidity};
-    if (u->lacks && !uuid_zero(&u->inbox)) {
-        m.source = u->inbox;
+    u->wanted = u->user->home.unraised
+                    ? u->user->account.inbox /* it has moved while it was absent */
+                : u->lacks ? u->inbox
+                           : (struct uuid){0};
+    struct dsync_mailbox m = {.source = u->wanted, .uidvalidity = u->uidvalidity};
+    if (!uuid_zero(&m.source)) {
         const struct home_user *former =
             homes_find_former(u->takeover->homes, u->user->name, &m.source);
         text_format(m.name, sizeof(m.name), "%s", former != NULL ? former->name : "");
@@ -356,7 +359,7 @@ static void over(struct takeover_user *u, enum takeover_step end, enum status st
         if (u->user->move_generation == u->generation) { /* else there is a later order */
             homes_moved(t->homes, u->user);
         }
-        if (u->lacks) {
+        if (!uuid_zero(&u->wanted)) {
             accounts_search_soon(t->accounts);
         }
         homes_ask(t->homes, u->user->name);
@@ -370,7 +373,7 @@ static void over(struct takeover_user *u, enum takeover_step end, enum status st
     free(u->boxes);
     u->boxes = NULL;
     u->user = NULL;
-    u->inbox = (struct uuid){0};
+    u->inbox = u->wanted = (struct uuid){0};
     u->uidvalidity = 0;
     u->unknown = false;
     u->facts = (struct takeover_facts){0};

@@ -55,6 +55,7 @@ struct takeover_user {
     bool unknown;         /* Dovecot has no such user */
     bool lacks;           /* this store lacks some mail of the old home */
     struct uuid inbox;    /* of the old home; or zero */
+    struct uuid wanted;   /* the INBOX of which a former name may have more mail here; or zero */
     uint32_t uidvalidity; /* new folders must get a higher one */
     struct takeover_box *boxes;
     struct takeover_lane *lane; /* NULL: it has none */

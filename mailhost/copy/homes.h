@@ -81,6 +81,7 @@ struct home_user {
         uint64_t settled_ms;         /* ended_ms at that look */
         struct uuid visited;         /* the INBOX, as the roster had it then */
         bool was_renamed;            /* one of the renames waited at that look */
+        uint8_t dormant;             /* in the question of that look */
         bool was_replaced;           /* the INBOX was replaced at that look */
         struct uuid sought;          /* accounts_seek() */
         bool was_sought;

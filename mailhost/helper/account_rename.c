@@ -239,7 +239,7 @@ static void judge_rename(const struct look *l, bool at_home, int ended, struct a
 }
 
 /* A disabled account may get its new name years later, so no copy of the name expires meanwhile.
- * The retention begins anew when that ends. */
+ * Its own copy also waits while the new name is disabled. Then the retention begins anew. */
 struct renames account_rename_list(const struct look *l, const struct account_question *q)
 {
     char path[PATH_MAX];
@@ -250,13 +250,15 @@ struct renames account_rename_list(const struct look *l, const struct account_qu
     for (const struct dirent *e; d != NULL && (e = readdir(d)) != NULL;) {
         int ended =
             e->d_name[0] != '.' ? openat(dirfd(d), e->d_name, LOOK_DIRECTORY | O_NOFOLLOW) : -1;
-        if (!q->forgotten && renames_wait(&q->renames)) {
+        account_note_read(ended, KEPT_ENDED_NOTE, &n);
+        const struct rename *x = renames_find(&q->renames, &n.inbox);
+        bool is_dormant = x != NULL && (q->dormant >> (x - q->renames.all) & 1u) != 0;
+        if (!q->forgotten && (renames_wait(&q->renames) || is_dormant)) {
             (void)mknodat(ended, KEPT_HELD, S_IFREG | 0600, 0);
         } else if (!q->forgotten) {
             (void)unlinkat(ended, KEPT_HELD, 0);
         }
         if (strlen(e->d_name) < UUID_TEXT_SIZE) { /* it has not stepped aside */
-            account_note_read(ended, KEPT_ENDED_NOTE, &n);
             judge_rename(l, q->at_home, ended, &n, &found);
         }
         close(ended);

@@ -89,6 +89,7 @@ struct account_question {
     struct uuid inbox;      /* the user may have had it under another name; or zero */
     char former[USER_NAME_MAX + 1]; /* the name that the record has for that; or empty */
     uint8_t has_left; /* the record says that the account with `inbox` has left that name */
+    uint8_t dormant;  /* bit i: the new name of renames.all[i] is that of an absent account */
     uint8_t at_home;
     uint8_t forgotten;  /* the record has no row of the name */
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */

@@ -4,6 +4,7 @@ failover/accounts has the same around a fire.
 """
 import re
 import shutil
+import time
 
 import pytest
 
@@ -260,6 +261,14 @@ def test_status_counts_each_disabled_account_without_a_whole_copy(sites, beijing
 @pytest.mark.seconds(70)
 def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijing, shanghai,
                                                                    cluster, ledger):
+    def outlast_the_retention():
+        shanghai.feed.settings["copy.retention"] = "2s"
+        shanghai.feed.start()
+        shanghai.feed.wait_for_sweeps(2)
+        seen = time.time()
+        eventually(lambda: time.time() > seen + 3)
+        shanghai.feed.stop()
+
     renamed, removed, hasty, given = USERS[:4]
     new_name = "married@beijing.test"
     start(sites, ledger)
@@ -269,11 +278,17 @@ def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijin
     remove(sites, renamed, removed)
     beijing.dovecot.home(renamed).rename(beijing.dovecot.home(new_name))
     eventually(lambda: ended(shanghai))
-    for retention in ("2s", "7d"):
-        shanghai.feed.stop()
-        shanghai.feed.settings["copy.retention"] = retention
-        shanghai.feed.start()
-        shanghai.feed.wait_for_sweeps(2)
+    shanghai.feed.stop()
+    outlast_the_retention()
+
+    print("It is enabled, and disabled again before the new name has the copy.")
+    add(sites, new_name)
+    eventually(lambda: (beijing.dovecot.kept / ".accounts" / new_name).exists())
+    beijing.feed.wait_for_sweeps(2)
+    remove(sites, new_name)
+    outlast_the_retention()
+    shanghai.feed.settings["copy.retention"] = "7d"
+    shanghai.feed.start()
     add(sites, new_name)
     sites.wait_until_equal(new_name)
     eventually(lambda: not list(shanghai.dovecot.kept.glob(".ended/*/*/held")))
