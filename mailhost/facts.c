@@ -111,6 +111,7 @@ static void on_ended(struct child *c)
         dovecot_settings_end(&f->settings);
         memcpy(names->prefix, f->settings.facts.prefix, sizeof(names->prefix));
         names->separator = f->settings.facts.separator;
+        f->config->has_sdbox = f->settings.has_sdbox;
         f->keeps = f->keeps && (f->settings.facts.traits & STORE_RETENTION) != 0;
         if (f->probe.settings_hash != f->settings_hash ||
             f->config->copies[COPY_PARTNER].store[0] != '\0') {

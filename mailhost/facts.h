@@ -54,7 +54,7 @@ struct facts_probe {
 
 struct facts {
     uv_loop_t *loop;
-    struct feed_config *config; /* gets its `names` here */ /* borrowed */
+    struct feed_config *config; /* gets its `names` and `has_sdbox` here */ /* borrowed */
     struct store_facts known; /* the result of the last look; version 0: nothing is known */
     enum facts_step step;
     struct child child;

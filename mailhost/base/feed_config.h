@@ -86,6 +86,7 @@ struct feed_config {
     char probe_smtp_address[SETTING_ITEM_MAX]; /* IPv4, on a host without Dovecot; empty: none */
     uint64_t probe_smtp_port;                  /* 0: no SMTP is probed */
     struct folder_names names;                 /* no setting: the feed learns them from Dovecot */
+    bool has_sdbox;                            /* the same; as in struct dovecot_settings */
     struct uuid cluster;                       /* the feed is bound to this one; zero: none yet */
     int helper; /* the socket to the process that runs doveadm, see helper.h */
     int state;  /* state_directory, open and locked */

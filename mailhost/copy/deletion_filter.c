@@ -581,6 +581,12 @@ static enum status on_hello(struct deletion_filter *b, const struct dsync_item *
     return status;
 }
 
+static enum status on_mail(struct deletion_filter *b, const struct dsync_item *item,
+                           struct buffer *out)
+{
+    return b->rules.has_sdbox && item->value[ITEM_STREAM].data == NULL ? OK : pass(b, item, out);
+}
+
 /* Dovecot at home sends its items in this order. A mailbox that is alike on both sides, or that the
  * copy has just lost, has only its item B. If it was the last one, then the end of all mailboxes
  * looks like the end of its attributes. */
@@ -608,7 +614,7 @@ static const struct {
     {DELETION_FILTER_ATTRIBUTES, ITEM_END, DELETION_FILTER_CHANGES, pass},
     {DELETION_FILTER_CHANGES, 'C', DELETION_FILTER_CHANGES, on_change},
     {DELETION_FILTER_CHANGES, ITEM_END, DELETION_FILTER_MAILS, on_change},
-    {DELETION_FILTER_MAILS, 'M', DELETION_FILTER_MAILS, pass},
+    {DELETION_FILTER_MAILS, 'M', DELETION_FILTER_MAILS, on_mail},
     {DELETION_FILTER_MAILS, ITEM_END, DELETION_FILTER_COMMON, pass},
     {DELETION_FILTER_COMMON, 'S', DELETION_FILTER_MAILBOXES, pass},
 };

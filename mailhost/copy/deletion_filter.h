@@ -27,6 +27,10 @@
  *
  * dsync ends at a message that Dovecot cannot read. So the filter leaves out those that are known.
  *
+ * If the home expunges a message that it has offered, it sends that message without a text. An
+ * sdbox then loses the files of the other messages in that transaction. So the filter leaves the
+ * item out there. The run fails, and the next one goes on.
+ *
  * A refill copies one mailbox into a work folder (repair.h). The filter swaps their GUIDs, and
  * hides the names. Attributes would be wrong under that name, so they wait for the next run.
  *
@@ -58,6 +62,7 @@ struct deletion_filter_rules { /* pointers are borrowed until deinit */
     /* For repairs. The copy may have been the home, and its last changes of flags were never
      * copied. So each message comes with all of its flags, as if they had just changed. */
     bool follows;
+    bool has_sdbox;             /* the copy has that format */
     struct uuid source, staged; /* MAIL_REFILL: the mailbox at home, and the work folder here */
     struct bytes unreadable;    /* struct deletion of each message that its sender cannot read */
     const char *prefix;         /* of the namespace with the INBOX at the copy */

@@ -343,6 +343,7 @@ static void open_dovecot(struct gate_session *s, enum mail_way way)
     deletion_filter_init(&s->filter, &(struct deletion_filter_rules){
                                          .way = way,
                                          .follows = s->repair.kind != REPAIR_NONE,
+                                         .has_sdbox = c->has_sdbox,
                                          .source = m.guid,
                                          .staged = m.staged,
                                          .unreadable = {s->unreadable.data, s->unreadable.size},

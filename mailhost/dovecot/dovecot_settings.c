@@ -190,6 +190,8 @@ static void take_server_setting(struct dovecot_settings *s, const char *key, con
 static void take_setting(struct dovecot_settings *s, const char *key, const char *value)
 {
     struct store_facts *f = &s->facts;
+    s->has_sdbox |= (is(key, "mail_location") || is(key, "location") || is(key, "mail_driver")) &&
+                    (begins(value, "sdbox") || begins(value, "dbox"));
     if (config_sections_in(&s->sections, "namespace")) {
         take_space_setting(s, key, value);
     } else if (begins(s->sections.line, "service/doveadm/")) {

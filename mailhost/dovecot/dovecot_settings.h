@@ -18,6 +18,7 @@ struct dovecot_settings {
     struct config_sections sections;
     bool maildir;             /* with the Maildir++ layout, where a dot separates folders */
     bool mbox;                /* each namespace without a format of its own is mbox */
+    bool has_sdbox;           /* some namespace has this format */
     bool inbox_format;        /* the namespace of the INBOX has a format of its own */
     bool has_inbox, has_kept; /* these namespaces exist */
     bool server_keeps;        /* doveadm-server has the options of our own file */

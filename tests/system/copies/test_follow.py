@@ -1,8 +1,10 @@
 """Each of two sites has a copy of the other's mail, and the copy follows its home."""
 import base64
+import time
 
 import pytest
 
+from lib import shadows
 from lib.cluster import THREE_NODES
 from lib.dovecot import versions
 from lib.wait import eventually
@@ -25,6 +27,29 @@ def test_mail_flags_deletions_and_folders_follow(sites, beijing, shanghai, clust
     sites.wait_until_equal(ANNA)
     assert shanghai.dovecot.number(ANNA, "messages") == 26
     eventually(cluster.severity, equals="ok")
+
+
+@pytest.mark.seconds(40)
+def test_an_expunge_during_a_run_costs_an_sdbox_no_other_message(sites, beijing, shanghai, ledger):
+    """The home has offered the last message, and is still sending the large one before it."""
+    sites.start(ANNA, format="sdbox")
+    anna = ledger.client(ANNA)
+    anna.appends(at=beijing)
+    sites.wait_until_equal(ANNA)
+    [inbox] = shanghai.dovecot.home(ANNA).glob("**/INBOX/dbox-Mails")
+    copy_again = shadows.stop_copying(ANNA, to=shanghai)
+    anna.appends(at=beijing, count=20)
+    anna.appends(at=beijing, size=20_000_000)
+    anna.appends(at=beijing)
+    copy_again()
+    while not list(inbox.glob(".temp*")) and not (inbox / "u.2").exists():
+        time.sleep(0.005)
+    shanghai.feed.freeze()
+    beijing.dovecot.adm(f"expunge -u {ANNA} mailbox INBOX uid 23")
+    shanghai.feed.thaw()
+    anna.appends(at=beijing)
+    sites.wait_until_equal(ANNA)
+    assert "lost uid" not in shanghai.dovecot.log()
 
 
 def test_a_deleted_folder_does_not_stay_subscribed_at_the_copy(sites, beijing, shanghai):
