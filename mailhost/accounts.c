@@ -314,8 +314,8 @@ static void on_looked(struct dsync *d)
     if (!a->has_searched && !uuid_equal(&u->account.found.inbox, &answer.inbox)) {
         a->searched = 0; /* the new note shows where to search */
     }
-    if (u->account.settled_ms != a->question.ended_ms) {
-        a->search_ms = 0; /* a wanted copy may have gone to the ended accounts */
+    if (answer.has_wanted != 0) {
+        accounts_search_soon(a);
     }
     u->account.found = answer;
     u->account.settled_ms = a->question.ended_ms;
@@ -398,11 +398,7 @@ static void look(struct accounts *a, struct home_user *u)
         q.inbox = q.has_left || u->account.doubted ? q.inbox : u->account.inbox;
     }
     q.inbox = uuid_zero(&q.inbox) && !u->account.doubted ? u->account.successor : q.inbox;
-    if (!uuid_zero(&q.inbox) && !uuid_equal(&q.inbox, &u->account.found.inbox) &&
-        (list_linked(&u->move) || u->home.unraised)) {
-        const struct home_user *former = homes_find_former(a->homes, u->name, &q.inbox);
-        text_format(q.former, sizeof(q.former), "%s", former != NULL ? former->name : "");
-    }
+    a->helper.formers = homes_formers(a->homes, u->name, q.inbox);
     if (((matters && work != ACCOUNTS_NOTHING) || u->account.is_doubted) &&
         dsync_start_account(&a->helper, u->name, &q) == OK) {
         a->user = u;
@@ -429,6 +425,7 @@ static enum gap gap_of(const struct accounts *a, const struct home_user *u)
     const struct feed_config *c = a->homes->config;
     bool at_home = is_at_home(a, u), is_known = u->account.found.state == ACCOUNT_OPEN;
     if (u->account.awaited_ms != 0 &&
+        (u->account.recorded == ACCOUNT_ABSENT || renames_wait(&u->account.renames)) &&
         uv_now(a->homes->loop) < u->account.awaited_ms + ACCOUNTS_AWAITED_MS) {
         return u->account.recorded == ACCOUNT_ABSENT ? GAP_AWAITED : GAP_RENAMED;
     }

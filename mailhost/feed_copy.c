@@ -124,7 +124,6 @@ void feed_copy_visited(struct feed *f, struct feed_user *u, const struct visit *
     for (struct copy_user *copy = u->copy; copy < u->copy + COPIES; copy++) {
         copy->important = feed_config_is_important(&f->config, u->name);
         copy->has_folders = has_folders;
-        copy->inbox = feed_user_inbox(u);
         if (!copies(f) && v->reported) { /* the feed stops, and resume.h must not count it */
             copy->copied_ms = 0;
         }
@@ -338,10 +337,14 @@ static bool is_settled(struct gate *g, const char *user, uint64_t ended_ms)
     return ended_ms == 0 || (u != NULL && homes_settled(u, ended_ms));
 }
 
-static bool has_twin(struct copier *c, const char *user, const struct uuid *inbox)
+static void name_inbox(struct copier *c, struct run *r)
 {
-    const struct home_user *u = homes_find(&((struct feed *)c->arg)->homes, user);
-    return u != NULL && u->account.found.has_twin && uuid_equal(&u->account.found.inbox, inbox);
+    struct feed *f = c->arg;
+    const struct home_user *u = homes_find(&f->homes, r->user);
+    const struct feed_user *listed = roster_find(&f->roster, r->user);
+    struct uuid found = u != NULL ? u->account.found.inbox : (struct uuid){0};
+    r->inbox = listed != NULL && listed->loaded ? feed_user_inbox(listed) : found;
+    r->has_twin = u != NULL && u->account.found.has_twin && uuid_equal(&found, &r->inbox);
 }
 
 /* The home may begin a run before it has read the INBOX that has taken over the name. */
@@ -351,6 +354,20 @@ static struct uuid inbox_at_home(struct gate *g, const char *user, struct uuid s
     return u == NULL || u->account.doubted || uuid_zero(&u->account.successor)
                ? said
                : u->account.successor;
+}
+
+/* A run can come before the watch has brought the rename. */
+static struct formers formers(struct gate *g, const char *user, struct uuid inbox)
+{
+    struct homes *h = &((struct feed *)g->arg)->homes;
+    struct home_user *u = homes_find(h, user);
+    struct formers f = homes_formers(h, user, inbox);
+    if (u != NULL && !uuid_equal(&u->account.offered, &inbox)) {
+        u->account.offered = inbox;
+        u->account.offered_ms = uv_now(h->loop);
+    }
+    f.is_early = u != NULL && h->watch.whole_ms <= u->account.offered_ms;
+    return f;
 }
 
 /* The other site may see a new user some seconds before we do. So the next sweep begins early. A
@@ -754,7 +771,7 @@ void feed_copy_start(struct feed *f)
                             .look = look,
                             .read = read_mail,
                             .name_here = name_here,
-                            .has_twin = has_twin,
+                            .name_inbox = name_inbox,
                             .arg = f};
     }
     f->readback.world = &f->world;
@@ -771,6 +788,7 @@ void feed_copy_start(struct feed *f)
     f->gate.reported = is_reported;
     f->gate.settled = is_settled;
     f->gate.inbox_at_home = inbox_at_home;
+    f->gate.formers = formers;
     f->gate.arg = f->readback.arg = f;
     f->gate.promises = promises;
     start_moves(f);

@@ -8,7 +8,6 @@
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/log_line.h"
-#include "base/text.h"
 #include "mailhost/dovecot/doveadm.h"
 #include "mailhost/helper/uidvalidity.h"
 
@@ -254,11 +253,7 @@ static enum status settle(struct takeover_user *u)
                 : u->lacks ? u->inbox
                            : (struct uuid){0};
     struct dsync_mailbox m = {.source = u->wanted, .uidvalidity = u->uidvalidity};
-    if (!uuid_zero(&m.source)) {
-        const struct home_user *former =
-            homes_find_former(u->takeover->homes, u->user->name, &m.source);
-        text_format(m.name, sizeof(m.name), "%s", former != NULL ? former->name : "");
-    }
+    u->lane->dsync.formers = homes_formers(u->takeover->homes, u->user->name, u->wanted);
     return dsync_start(&u->lane->dsync, DSYNC_SETTLE, u->user->name, &m, NULL);
 }
 

@@ -11,7 +11,7 @@ static bool goes_before(const struct rename *a, const struct rename *b)
 
 static void append(struct renames *r, const struct rename *x)
 {
-    if (r->n < RENAMES_MAX && (rename_leads_on(x) || x->has_twin != 0)) {
+    if (r->n < RENAMES_MAX && (x->heir != 0 || x->waits != 0)) {
         r->all[r->n++] = *x;
     }
 }
@@ -50,21 +50,12 @@ const struct rename *renames_find_at(const struct renames *r, uint64_t at_ms)
 {
     const struct rename *found = NULL;
     for (const struct rename *x = r->all; x < r->all + r->n; x++) {
-        if (rename_leads_on(x) && x->since_ms <= at_ms && at_ms < x->ended_ms &&
+        if (x->since_ms <= at_ms && at_ms < x->ended_ms &&
             (found == NULL || x->ended_ms < found->ended_ms)) {
             found = x;
         }
     }
     return found;
-}
-
-bool renames_lead_on(const struct renames *r)
-{
-    bool leads = false;
-    for (const struct rename *x = r->all; x < r->all + r->n; x++) {
-        leads |= rename_leads_on(x);
-    }
-    return leads;
 }
 
 size_t renames_encode(const struct renames *r, uint8_t out[RENAMES_BYTES_MAX])
@@ -76,7 +67,7 @@ size_t renames_encode(const struct renames *r, uint8_t out[RENAMES_BYTES_MAX])
         put_le64(at + 16, x->since_ms);
         put_le64(at + 24, x->ended_ms);
         put_le64(at + 32, x->heir);
-        at[40] = (uint8_t)((x->waits != 0) | (x->has_twin != 0) << 1);
+        at[40] = x->waits != 0;
     }
     return (size_t)(at - out);
 }
@@ -92,8 +83,7 @@ bool renames_decode(struct bytes b, struct renames *out)
                                           .since_ms = get_le64(at + 16),
                                           .ended_ms = get_le64(at + 24),
                                           .heir = get_le64(at + 32),
-                                          .waits = at[40] & 1u,
-                                          .has_twin = at[40] >> 1 & 1u});
+                                          .waits = at[40] & 1u});
     }
     return true;
 }

@@ -15,7 +15,6 @@ struct rename {
     uint64_t since_ms, ended_ms; /* mail to the name between these times belongs to the account */
     uint64_t heir;               /* hash_bytes() of the new name; 0: that is not known */
     uint64_t waits;              /* 1: the directory is renamed, and the new name is not enabled */
-    uint64_t has_twin;           /* 1: another account has had this INBOX, too, as after a `cp` */
 };
 
 /* Those that wait come first, and then the newest. Unused ones are zero, so memcmp() works. */
@@ -24,19 +23,17 @@ struct renames {
     struct rename all[RENAMES_MAX];
 };
 
-static inline bool rename_leads_on(const struct rename *x)
-{
-    return x->heir != 0 || x->waits != 0;
-}
-
 /* Replaces what r has of this account. A full list drops its last one. An account that was not
- * renamed is listed only if it has a twin, because no store may take that for its new name. */
+ * renamed is not listed. */
 void renames_put(struct renames *r, const struct rename *x);
-/* These two may return NULL. The second one finds only a rename that leads on. */
+/* These two may return NULL. */
 const struct rename *renames_find(const struct renames *r, const struct uuid *inbox);
 const struct rename *renames_find_at(const struct renames *r, uint64_t at_ms);
 /* May one of the accounts still exist? */
-bool renames_lead_on(const struct renames *r);
+static inline bool renames_lead_on(const struct renames *r)
+{
+    return r->n > 0;
+}
 static inline bool renames_wait(const struct renames *r)
 {
     return r->all[0].waits != 0;

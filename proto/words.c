@@ -378,10 +378,10 @@ static const struct problem_row {
      "mailfeed.conf of this host leaves out",
      "if that is intended, as for a probe account: clusterctl user remove %n --plan"},
     {PROBLEM_TAKEOVER, CAUSE_NO_NAME,
-     "%u {user waits|users wait} for this store to become the home. The former name %n still has "
-     "the copy of %n",
-     "if the account was renamed: clusterctl held release %n --plan. Else see MQ-HOME-WAITS in "
-     "messages.md"},
+     "%u {user waits|users wait} for this store to become the home. The name %n has a copy "
+     "here with the INBOX of %n",
+     "that account was renamed or copied just before the fire. MQ-HOME-WAITS in messages.md has "
+     "the next step for each case"},
     {PROBLEM_TAKEOVER, CAUSE_NO_COPY,
      "%u {user waits|users wait} for this store to become the home. It has no copy of %n",
      "look whether the mail store is mounted. To let this user begin with an empty mailbox, "
@@ -475,8 +475,8 @@ static const struct problem_row {
      "{name:|names; one was} %n",
      "enable the name to which you have moved the directory of %n. " OR_REMOVE("that directory")},
     {PROBLEM_ABSENT, CAUSE_BEHIND,
-     "a failover has opened %u {user|users} without the copy that a former name has here. %n/0 may "
-     "have mail that %n lacks",
+     "%u {copy|copies} of an ended account may have mail that a renamed user lacks{:|; one is} "
+     "%n/0, for %n",
      "bring that mail back as MQ-COPY-ABSENT in messages.md says. Then let the copy expire: "
      "rm %n/wanted"},
     {PROBLEM_ORPHANS, CAUSE_NONE,

@@ -199,7 +199,7 @@ static void former_plan(struct plan *p, const struct former *f)
     screen_note(p->s,
                 "the old copy goes to the kept mail, and expires there. No undelete brings it "
                 "back");
-    screen_note(p->s, "if you have renamed the old account, its new name gets that copy instead");
+    screen_note(p->s, "if another user may lack that mail, the copy stays, and status names it");
     screen_note(p->s, "the new person can read all mail that the home has under this name now");
     screen_note(p->s, "if this name is to get the mail back, stop here: clusterctl %s %s --plan",
                 f->is_moving ? "failover --user" : "repair", text_word(f->user, "USER"));

@@ -413,7 +413,7 @@ static void begin_run(struct copier_lane *l)
         !c->replayed(c, run.user, &run.replayed)) {
         run.repair = (struct repair_progress){0};
     }
-    run.has_twin = c->has_twin(c, run.user, &run.inbox);
+    c->name_inbox(c, &run);
     if (run.probes) {
         struct random r;
         random_init_system(&r);

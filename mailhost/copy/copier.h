@@ -55,7 +55,7 @@ struct copier {
     void (*read)(struct copier *c, struct copy_user *u);
     /* Turns the record's name of a mailbox into that of this host's Dovecot, in place. */
     void (*name_here)(struct copier *c, char *name);
-    bool (*has_twin)(struct copier *c, const char *user, const struct uuid *inbox); /* as in run */
+    void (*name_inbox)(struct copier *c, struct run *r); /* sets `inbox` and `has_twin` */
     /* As run.replayed. false: the user's repair must wait for the replay. May be NULL. */
     bool (*replayed)(struct copier *c, const char *user, const struct buffer **out);
     void *arg;

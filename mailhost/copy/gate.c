@@ -324,10 +324,10 @@ static void on_offered(void *arg, const struct deletion *message)
 static void open_dovecot(struct gate_session *s, enum mail_way way)
 {
     const struct feed_config *c = s->gate->config;
-    struct dsync_mailbox m = {.guid = s->probe};
-    if (!s->has_twin) {
-        m.source = s->gate->inbox_at_home(s->gate, s->user, s->inbox);
-    }
+    struct dsync_mailbox m = {.guid = s->probe,
+                              .source = s->gate->inbox_at_home(s->gate, s->user, s->inbox)};
+    s->relay.dsync.formers = s->gate->formers(s->gate, s->user, m.source);
+    s->relay.dsync.formers.has_twin = s->has_twin && uuid_equal(&m.source, &s->inbox);
     m = way == MAIL_REFILL ? s->scan.mailbox : m;
     s->gate->name_here(s->gate, m.name);
     if (way > MAIL_REFILL) { /* this store sends */

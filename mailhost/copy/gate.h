@@ -61,6 +61,8 @@ struct gate {
     bool (*settled)(struct gate *g, const char *user, uint64_t ended_ms);
     /* The GUID of the INBOX that a run brings. said: as the home has it in its BEGIN. */
     struct uuid (*inbox_at_home)(struct gate *g, const char *user, struct uuid said);
+    /* As homes_formers(). */
+    struct formers (*formers)(struct gate *g, const char *user, struct uuid inbox);
     /* The messages of this store that Dovecot cannot read, as deletion_filter_rules has them. */
     struct bytes (*unreadable)(struct gate *g, const char *user);
     void (*name_here)(struct gate *g, char *name); /* as struct copier has it */

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log_line.h"
+#include "base/text.h"
 #include "proto/home_move.h"
 
 #define FIELDS 6u
@@ -114,7 +115,7 @@ struct home_user *homes_find_heir(const struct homes *h, uint64_t heir)
 }
 
 const struct home_user *homes_find_former(const struct homes *h, const char *user,
-                                          struct uuid *inbox)
+                                          struct uuid *out_inbox)
 {
     uint64_t heir = hash_of(user);
     list_each(at, &h->renamed)
@@ -122,13 +123,32 @@ const struct home_user *homes_find_former(const struct homes *h, const char *use
         const struct home_user *u = container_of(at, struct home_user, account.renamed);
         const struct renames *r = &u->account.renames;
         for (const struct rename *x = r->all; x < r->all + r->n && !u->homeless; x++) {
-            if (x->heir == heir && (uuid_zero(inbox) ? x->waits : uuid_equal(&x->inbox, inbox))) {
-                *inbox = x->inbox;
+            if (x->waits && x->heir == heir) {
+                *out_inbox = x->inbox;
                 return u;
             }
         }
     }
     return NULL;
+}
+
+/* Each former name leads to a later one, which need not be the next. */
+struct formers homes_formers(const struct homes *h, const char *user, struct uuid inbox)
+{
+    struct formers f = {0};
+    unsigned n = 0;
+    for (unsigned i = 0; i <= n && !uuid_zero(&inbox); i++) {
+        uint64_t heir = hash_of(i == 0 ? user : f.names[i - 1]);
+        list_each(at, &h->renamed)
+        {
+            const struct home_user *u = container_of(at, struct home_user, account.renamed);
+            const struct rename *x = renames_find(&u->account.renames, &inbox);
+            if (x != NULL && x->heir == heir && !u->homeless && n < RENAMES_MAX) {
+                text_format(f.names[n++], sizeof(f.names[0]), "%s", u->name);
+            }
+        }
+    }
+    return f;
 }
 
 /* NULL: out of memory. */
@@ -572,14 +592,15 @@ void homes_ask(struct homes *h, const char *user)
 static void watch_next(struct homes *h);
 
 /* The partner can bring any number of names into the record. So the table takes only users whom
- * this host knows, who move here, or whose copy should be here although Dovecot lacks the name. */
+ * this host knows, who move here, or whose copy should be here although Dovecot lacks the name.
+ * A renamed account may have had the name on its way from one that this host knows. */
 static bool take_page(struct homes *h, const Mq__QueryResult *r)
 {
     for (size_t i = 0; i < r->n_homes; i++) {
         const Mq__Home *row = r->homes[i];
         if (!doveadm_user_valid(row->user) ||
             (strcmp(row->next, h->config->store) != 0 && find(h, row->user) == NULL &&
-             !h->has_user(h->arg, row->user) &&
+             !h->has_user(h->arg, row->user) && row->renames.len < RENAME_BYTES &&
              (row->account != ACCOUNT_ABSENT || row->inbox.len == 0))) {
             continue;
         }

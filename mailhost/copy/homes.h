@@ -73,7 +73,7 @@ struct home_user {
         enum uncopied uncopied;
         bool doubted;
         struct renames renames;
-        struct list renamed; /* homes->renamed: one of the renames leads on */
+        struct list renamed; /* homes->renamed: the user has renames */
         uint64_t forgot_ms;  /* replicated time. The safe times do not cover mail from before */
         struct account_answer found; /* by the last look of the helper */
         uint64_t found_ms;           /* since when the looks find that state */
@@ -83,6 +83,8 @@ struct home_user {
         bool was_renamed;            /* one of the renames waited at that look */
         uint8_t dormant;             /* in the question of that look */
         bool was_replaced;           /* the INBOX was replaced at that look */
+        struct uuid offered;         /* the INBOX that the home's last run has brought */
+        uint64_t offered_ms;         /* the first such run */
         struct uuid sought;          /* accounts_seek() */
         bool was_sought;
         bool asked;          /* the record has judged the INBOX that this store has found */
@@ -179,10 +181,11 @@ bool homes_keep_revoked(struct homes *h, const Mq__FeedAnswer *a);
 struct home_user *homes_find(const struct homes *h, const char *user);
 /* The user whose name has this hash, as in struct rename; or NULL. */
 struct home_user *homes_find_heir(const struct homes *h, uint64_t heir);
-/* The former name of the account that was renamed to this name, and has *inbox; or NULL. If *inbox
- * is zero, this finds the account whose directory still waits for the name, and sets *inbox. */
+/* The former name of the account whose renamed directory waits for this name; or NULL. */
 const struct home_user *homes_find_former(const struct homes *h, const char *user,
-                                          struct uuid *inbox);
+                                          struct uuid *out_inbox);
+/* The names that the account with this INBOX has had before `user`. */
+struct formers homes_formers(const struct homes *h, const char *user, struct uuid inbox);
 /* May the store `from` write the user's mail to this one? The run waits since since_ms, by the
  * loop's clock. DONE: yes. AGAIN: a question or a sync is under way, so ask again soon. Else
  * NOT_HOME, NO_HOME or UNSURE. */

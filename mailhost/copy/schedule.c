@@ -194,7 +194,6 @@ struct copy_user *schedule_next_run(struct schedule *s, unsigned runs_max, uint6
                      .unreadable = u->partner != NULL ? &u->partner->unreadable : &u->unreadable,
                      .must_gain = u->vain_runs >= VAIN_RUNS_MAX,
                      .lacks_folders = !u->has_folders,
-                     .inbox = u->inbox,
                      .is_long = from >= COPY_LONG_FIRST,
                      .probes = !s->apart || u->storage == STORAGE_SAME ||
                                (repairs && u->storage != STORAGE_APART),

@@ -80,9 +80,8 @@ struct copy_user {    /* part of the feed's row of a user; zeroed at first */
     const char *name; /* borrowed */
     /* Each user has one of these for each copy. That of the third store points to the other. */
     const struct copy_user *partner;
-    bool has_folders; /* set by the owner: its last visit found all mailboxes of the record */
-    bool important;   /* set by the owner, as the next */
-    struct uuid inbox;
+    bool has_folders;     /* set by the owner: its last visit found all mailboxes of the record */
+    bool important;       /* set by the owner */
     struct uuid restored; /* the last INBOX that a repair has asked the copy for */
     /* Runs: */
     enum copy_state state;

@@ -349,6 +349,7 @@ static enum status send_order(struct dsync *d, struct dsync_order *order, const 
     memcpy(order->user, user, strlen(user));
     order->names = d->config->names;
     order->undelete = d->undelete;
+    order->formers = d->formers;
     order->tidy = d->tidy;
     d->tidy = TIDY_NOTHING;
     if (d->worker >= 0 && helper_ended(d->worker)) {

@@ -50,6 +50,7 @@ struct dsync {
     void *arg;
     enum dsync_tidy tidy;     /* for the next start only */
     struct undelete undelete; /* for the tasks of undelete.h */
+    struct formers formers;   /* for those of account.h */
 
     /* For ended(). */
     enum dsync_end end;

@@ -225,19 +225,19 @@ static bool is_found_mail(const struct look *l)
 }
 
 /* The note keeps an INBOX that has gone, because the name may vanish only after its mail. */
-static bool note_user(struct look *l, bool asked)
+static bool note_user(struct look *l, const struct account_question *q)
 {
     struct account_note *n = &l->noted, *now = &l->now;
-    bool unasked = n->unasked || (!asked && is_found_mail(l));
+    bool unasked = n->unasked || (!q->asked && is_found_mail(l));
     if (!uuid_zero(&now->inbox)) {
-        (void)account_rename_follow(l, &now->inbox, false, "");
+        (void)account_rename_follow(l, &now->inbox, false);
         look_note_name(l, &now->inbox);
     }
     bool same = n->places_n > 0 && (uuid_zero(&now->inbox) || uuid_equal(&now->inbox, &n->inbox));
     bool moved =
         !uuid_zero(&now->inbox) &&
         (strcmp(now->sign, n->sign) != 0 || now->mount != n->mount || now->identity != n->identity);
-    if (same && !moved && n->absent_ms == 0) {
+    if (same && !moved && n->absent_ms == 0 && n->at_home == q->at_home) {
         return true;
     }
     if (same && !moved) {
@@ -249,6 +249,7 @@ static bool note_user(struct look *l, bool asked)
     now->state = NOTE_LIVES;
     now->absent_ms = now->unsure = 0;
     now->unasked = unasked;
+    now->at_home = q->at_home;
     now->moved[0] = '\0';
     now->ended_ms = n->ended_ms;
     if (n->state == NOTE_NONE && account_birth_ms(now->sign) < now_ms) {
@@ -280,16 +281,6 @@ static bool has_lost_inbox_alone(struct look *l, bool replaced)
 }
 
 /* ---- the tasks ---- */
-
-/* The new name may come before the end of the former one, as in a swap. A run or a failover between
- * the two would begin a second INBOX, and the whole copy would expire under its former name. */
-static bool awaits_copy(struct look *l, const struct uuid *inbox, char out_name[USER_NAME_MAX + 1])
-{
-    bool is_empty;
-    return look_find_other_name(l, inbox, out_name) && !look_has_twin(l, inbox) &&
-           look_still_has(l, out_name, inbox) && !uuid_equal(&l->now.inbox, inbox) &&
-           (!look_ask_is_empty(l, &is_empty) || is_empty);
-}
 
 static bool look_at(struct look *l, const struct account_question *q)
 {
@@ -346,8 +337,8 @@ static bool look_at(struct look *l, const struct account_question *q)
     if (n->state == NOTE_NONE) {
         n->since_ms = n->ended_ms = q->ended_ms;
     }
-    return (uuid_zero(&q->inbox) || account_rename_follow(l, &q->inbox, q->has_left, q->former)) &&
-           note_user(l, q->asked);
+    return (uuid_zero(&q->inbox) || account_rename_follow(l, &q->inbox, q->has_left)) &&
+           note_user(l, q);
 }
 
 bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct account_answer *out)
@@ -361,6 +352,7 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
     account_note_read(l.notes, s->user, &l.noted);
     bool unchanged = q->only_files && n->state == NOTE_LIVES && n->absent_ms != 0 &&
                      (uuid_zero(&n->inbox) || account_identity(n->sign) == n->identity);
+    struct uuid before = n->inbox;
     bool done = unchanged || look_at(&l, q);
     *out = (struct account_answer){.absent_ms = n->absent_ms,
                                    .ended_ms = n->ended_ms,
@@ -375,7 +367,9 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
         out->inbox = seen->inbox;
     }
     out->lost = l.lost;
-    if (done && awaits_copy(&l, &q->inbox, name)) {
+    out->has_wanted = !uuid_equal(&before, &n->inbox) && (account_rename_is_wanted(&l, &before) ||
+                                                          account_rename_is_wanted(&l, &n->inbox));
+    if (done && account_rename_awaits(&l, &q->inbox, name)) {
         out->awaited = hash_bytes(HASH_START, name, strlen(name));
     }
     if (out->state == ACCOUNT_ENDED && l.now.state == NOTE_LIVES) {
@@ -398,7 +392,8 @@ bool account_keep_former(struct doveadm_server *s, const struct dsync_order *o)
         return true;
     }
     look_open(&l, s, o);
-    bool done = account_rename_want(&l, &o->mailbox.source, o->mailbox.name);
+    account_note_read(l.notes, s->user, &l.now); /* it says which INBOX the user has */
+    bool done = account_rename_want(&l, &o->mailbox.source, false);
     look_close(&l);
     return done;
 }
@@ -418,18 +413,25 @@ bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct 
 bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
     static struct look l;
+    const struct uuid *inbox = &o->mailbox.source;
     char name[USER_NAME_MAX + 1];
-    bool waits = false;
+    bool done = true;
     look_open(&l, s, o);
     account_note_read(l.notes, s->user, &l.noted);
-    if ((l.noted.state == NOTE_RETIRED || look_find_other_name(&l, &o->mailbox.source, name)) &&
-        flock(l.notes, LOCK_EX) == 0 && account_note_ask_inbox(s, &l.now)) {
-        account_note_read(l.notes, s->user, &l.noted);
-        welcome(&l);
-        (void)account_rename_follow(&l, &o->mailbox.source, false, "");
-        waits = awaits_copy(&l, &o->mailbox.source, name);
+    bool is_new = !uuid_equal(&l.noted.inbox, inbox) &&
+                  (o->formers.names[0][0] != '\0' || look_find_other_name(&l, inbox, name));
+    if ((l.noted.state == NOTE_RETIRED || is_new) && account_note_ask_inbox(s, &l.now)) {
+        if (account_rename_awaits(&l, inbox, name)) {
+            done = doveadm_server_fail(s, DSYNC_FAILED,
+                                       "the copy waits for the end of its former name %s", name);
+        } else if (flock(l.notes, LOCK_EX) == 0 && account_note_ask_inbox(s, &l.now)) {
+            account_note_read(l.notes, s->user, &l.noted);
+            welcome(&l);
+            (void)account_rename_follow(&l, inbox, false);
+            done =
+                !is_new || uuid_equal(&l.now.inbox, inbox) || account_rename_want(&l, inbox, true);
+        }
     }
     look_close(&l);
-    return !waits || doveadm_server_fail(s, DSYNC_FAILED,
-                                         "the copy waits for the end of its former name %s", name);
+    return done;
 }

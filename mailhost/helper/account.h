@@ -8,7 +8,8 @@
  *   another user has that mail   the same, if it is the very directory
  *   the record says that         each copy moves to the kept mail (kept.h), and expires there
  *   the mail has only moved      the same, but no copy expires before it has its new name
- *   its INBOX has another name   the account was renamed, and takes its copy and kept mail along
+ *   the record has its new name  the account takes its copy and kept mail along
+ *   only its GUID has one        that may be a `cp` for another person, so the mail is copied anew
  *   that was at another home     the former home treats its renamed directory as a copy
  *   it opens without its copy    that copy does not expire, and `status` names it (orphans.h)
  *   mail is older than all notes the feed asks the record whether it is the user's
@@ -28,9 +29,9 @@
 /* DSYNC_ACCOUNT */
 bool account_look(struct doveadm_server *s, const struct dsync_order *o,
                   struct account_answer *out);
-/* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX, or zero if that
- * identifies no account. false: the run must wait until a former name of the account has ended. If
- * the copy cannot be renamed then, the run copies all mail again. */
+/* Before each run to the copy. o->mailbox.source is the GUID of the home's INBOX. false: the run
+ * must wait until a former name of the account has ended. If the copy cannot be renamed then, the
+ * run copies all mail again. */
 bool account_prepare(struct doveadm_server *s, const struct dsync_order *o);
 /* Before DSYNC_SETTLE: keeps the copy that a former name may have of o->mailbox.source. */
 bool account_keep_former(struct doveadm_server *s, const struct dsync_order *o);

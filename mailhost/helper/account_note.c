@@ -46,6 +46,7 @@ void account_note_read(int directory, const char *name, struct account_note *out
         out->identity = strtoull(at, &at, 10);
         out->unasked = (unsigned)strtoul(at, &at, 10);
         out->unsure = strtoull(at, &at, 10) != 0;
+        out->at_home = strtoull(at, &at, 10) != 0;
     }
     while (is_whole && read_path(in, line)) {
         if (strncmp(line, MOVED, strlen(MOVED)) == 0) {
@@ -66,9 +67,9 @@ bool account_note_write(int directory, const char *name, const struct account_no
     int fd = openat(directory, NEW_NOTE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     uuid_format(&n->inbox, guid);
     bool written =
-        dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s %" PRIu64 " %" PRIu64 " %u %u\n%s\n",
+        dprintf(fd, "%u %" PRIu64 " %" PRIu64 " %u %u %s %" PRIu64 " %" PRIu64 " %u %u %u\n%s\n",
                 n->state, n->since_ms, n->absent_ms, n->owner, n->mount, guid, n->ended_ms,
-                n->identity, n->unasked, n->unsure, n->sign) > 0;
+                n->identity, n->unasked, n->unsure, n->at_home, n->sign) > 0;
     for (unsigned i = 0; written && i < n->places_n; i++) {
         written = dprintf(fd, "%s\n", n->places[i]) > 0;
     }

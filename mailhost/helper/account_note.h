@@ -2,11 +2,10 @@
  *
  *   [copy] kept_directory/KEPT_ACCOUNTS/USER     the note
  *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID    a link whose text is the last name of this account
- *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID+   two names have had this GUID at the same time
+ *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID+   two directories have had this GUID
  *
- * The GUID of its INBOX identifies an account, unless that has a twin. The first line of a note has
- * the numbers of the struct and the GUID. Then come `sign`, the places and `moved`, one on each
- * line. The functions block. */
+ * The GUID is that of the INBOX. The first line of a note has the numbers of the struct and the
+ * GUID. Then come `sign`, the places and `moved`, one on each line. The functions block. */
 #ifndef MQ_MAILHOST_HELPER_ACCOUNT_NOTE_H
 #define MQ_MAILHOST_HELPER_ACCOUNT_NOTE_H
 
@@ -33,6 +32,7 @@ struct account_note {
     unsigned mount;      /* account_mount() of `sign` */
     unsigned unasked;    /* as in struct account_answer */
     unsigned unsure;     /* the same */
+    unsigned at_home;    /* this store was the home at the last look */
     struct uuid inbox;   /* zero: the user has no INBOX here */
     char sign[PATH_MAX]; /* a directory that exists as long as the INBOX does */
     unsigned places_n;

@@ -2,7 +2,9 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <glob.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -105,35 +107,79 @@ static bool take_places(struct look *l, const struct account_note *former, bool 
                                        l->now.places[0]);
 }
 
-/* The link changes last, so each step is repeated after a crash. */
-bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left,
-                           const char *recorded)
+static bool is_recorded(const struct look *l, const char *name)
 {
-    char name[USER_NAME_MAX + 1];
+    bool found = false;
+    for (unsigned i = 0; i < RENAMES_MAX; i++) {
+        found |= strcmp(l->formers->names[i], name) == 0;
+    }
+    return found;
+}
+
+/* A copy moves from its place to the ended accounts, so the search goes in that order. */
+static bool has_copy(const struct look *l, const char *name, const struct uuid *inbox)
+{
+    char path[PATH_MAX];
+    return look_still_has(l, name, inbox) ||
+           access(look_ended_path(l, name, inbox, "0", path), F_OK) == 0;
+}
+
+/* Finds the former name under which this store has the account. It may have missed later ones. */
+static bool find_recorded(const struct look *l, const struct uuid *inbox,
+                          char out[USER_NAME_MAX + 1])
+{
+    char path[PATH_MAX];
+    struct account_note n;
+    for (unsigned i = 0; i < RENAMES_MAX && l->formers->names[i][0] != '\0'; i++) {
+        memcpy(out, l->formers->names[i], USER_NAME_MAX + 1);
+        account_note_read(AT_FDCWD, look_ended_path(l, out, inbox, KEPT_ENDED_NOTE, path), &n);
+        if (has_copy(l, out, inbox) || n.moved[0] != '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool account_rename_awaits(struct look *l, const struct uuid *inbox, char out[USER_NAME_MAX + 1])
+{
+    bool is_empty;
+    bool may_be_twin = l->formers->has_twin || look_has_twin(l, inbox);
+    bool waits =
+        find_recorded(l, inbox, out)
+            ? look_still_has(l, out, inbox)
+            : look_find_other_name(l, inbox, out) &&
+                  (l->formers->is_early || (!may_be_twin && look_still_has(l, out, inbox)));
+    return waits && !uuid_equal(&l->now.inbox, inbox) &&
+           (!look_ask_is_empty(l, &is_empty) || is_empty);
+}
+
+/* The link changes last, so each step is repeated after a crash. */
+bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left)
+{
+    char name[USER_NAME_MAX + 1], path[PATH_MAX];
     struct account_note former;
-    bool has_twin = look_has_twin(l, inbox), is_named = has_twin && recorded[0] != '\0';
-    if (is_named) {
-        text_format(name, sizeof(name), "%s", recorded);
-    } else if (!(has_left ? look_find_name : look_find_other_name)(l, inbox, name)) {
+    if (!find_recorded(l, inbox, name) &&
+        !(has_left ? look_find_name : look_find_other_name)(l, inbox, name)) {
         return true;
     }
     account_note_read(l->notes, name, &former);
     bool lives = former.state == NOTE_LIVES && uuid_equal(&former.inbox, inbox);
+    if (!lives) {
+        look_ended_path(l, name, inbox, KEPT_ENDED_NOTE, path);
+        account_note_read(AT_FDCWD, path, &former);
+    }
     bool has_it = uuid_equal(&l->now.inbox, inbox), is_empty = true;
-    bool is_own = lives && former.identity == l->now.identity; /* the very directory */
+    bool is_own = has_it && former.identity == l->now.identity; /* the very directory */
     bool stays = lives && (has_left ? strcmp(name, l->dovecot->user) == 0
                                     : (!is_own && look_still_has(l, name, inbox)) ||
                                           look_may_know(l->dovecot, name));
-    if (stays || (has_twin && !is_named && !is_own)) {
+    if (stays || !(is_own || is_recorded(l, name))) {
         return true;
     }
     if (!has_it && (!look_ask_is_empty(l, &is_empty) || !is_empty)) {
         return !is_empty;
     }
     int ended = look_open_ended(l, name, inbox, false);
-    if (!lives) {
-        account_note_read(ended, KEPT_ENDED_NOTE, &former);
-    }
     (void)renameat2(lives ? l->top : ended, lives ? name : LOOK_ENDED_KEPT, l->top,
                     l->dovecot->user, RENAME_NOREPLACE);
     bool has_moved =
@@ -148,25 +194,47 @@ bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_le
     return done;
 }
 
-/* A copy moves from its place to the ended accounts, so the search goes in that order. */
-bool account_rename_want(struct look *l, const struct uuid *inbox, const char *recorded)
+/* ---- a copy that the user has not got ---- */
+
+static bool want(struct look *l, const char *name, const struct uuid *inbox)
 {
-    char name[USER_NAME_MAX + 1], guid[UUID_TEXT_SIZE], copy[PATH_MAX];
-    text_format(name, sizeof(name), "%s", recorded);
-    if (name[0] == '\0' && (look_has_twin(l, inbox) || !look_find_other_name(l, inbox, name))) {
-        return true;
-    }
-    uuid_format(inbox, guid);
-    text_format(copy, sizeof(copy), KEPT_ENDED "/%s/%s/0", name, guid);
-    if (!look_still_has(l, name, inbox) && faccessat(l->top, copy, F_OK, 0) != 0) {
-        return true;
-    }
     int ended = look_open_ended(l, name, inbox, false);
     bool done = ((symlinkat(l->dovecot->user, ended, KEPT_WANTED) == 0 || errno == EEXIST) &&
                  fsync(ended) == 0) ||
                 look_cannot_note(l);
     close(ended);
     return done;
+}
+
+/* Without a recorded name, each copy with this INBOX may be that of the account. */
+bool account_rename_want(struct look *l, const struct uuid *inbox, bool only_homes)
+{
+    char name[USER_NAME_MAX + 1], path[PATH_MAX];
+    struct account_note n;
+    glob_t found = {0};
+    if (find_recorded(l, inbox, name)) {
+        return only_homes || !has_copy(l, name, inbox) || want(l, name, inbox);
+    }
+    bool done = only_homes || uuid_equal(&l->now.inbox, inbox) ||
+                !look_find_other_name(l, inbox, name) || !look_still_has(l, name, inbox) ||
+                want(l, name, inbox);
+    (void)glob(look_ended_path(l, "*", inbox, "0", path), GLOB_NOSORT, NULL, &found);
+    for (size_t i = 0; done && i < found.gl_pathc; i++) {
+        const char *former = basename(dirname(dirname(found.gl_pathv[i])));
+        account_note_read(AT_FDCWD, look_ended_path(l, former, inbox, KEPT_ENDED_NOTE, path), &n);
+        done = (only_homes && !n.at_home) || want(l, former, inbox);
+    }
+    globfree(&found);
+    return done;
+}
+
+bool account_rename_is_wanted(const struct look *l, const struct uuid *inbox)
+{
+    char path[PATH_MAX];
+    glob_t found = {0};
+    bool is_wanted = glob(look_ended_path(l, "*", inbox, KEPT_WANTED, path), 0, NULL, &found) == 0;
+    globfree(&found);
+    return is_wanted;
 }
 
 /* ---- a directory that was only renamed ---- */
@@ -190,21 +258,24 @@ bool account_rename_give_up(struct look *l, const struct account_question *q)
     return done;
 }
 
-/* Only the very directory shows which of two twins has got a new name. */
-static bool find_heir(const struct look *l, const struct account_note *n,
-                      char out[USER_NAME_MAX + 1])
+/* Only the very directory shows the new name of an account. This store may lack that, because the
+ * name that the record has was copied anew. */
+static bool is_heir(const struct look *l, const struct account_note *n, uint64_t recorded,
+                    const char *name)
 {
     struct account_note heir;
-    bool is_back = l->noted.state == NOTE_LIVES && uuid_equal(&l->noted.inbox, &n->inbox);
-    if (!look_has_twin(l, &n->inbox)) {
-        return (is_back ? look_find_name : look_find_other_name)(l, &n->inbox, out);
-    }
-    if ((n->moved[0] == '\0' || !account_files_name(n, l->dovecot->user, n->moved, out)) &&
-        !look_find_name(l, &n->inbox, out)) {
-        return false;
-    }
-    account_note_read(l->notes, out, &heir);
-    return heir.state == NOTE_LIVES && heir.identity == n->identity;
+    account_note_read(l->notes, name, &heir);
+    return heir.state == NOTE_LIVES && uuid_equal(&heir.inbox, &n->inbox) &&
+           (heir.identity == n->identity ||
+            (n->moved[0] == '\0' && hash_bytes(HASH_START, name, strlen(name)) == recorded));
+}
+
+static bool find_heir(const struct look *l, const struct account_note *n, uint64_t recorded,
+                      char out[USER_NAME_MAX + 1])
+{
+    return (look_find_name(l, &n->inbox, out) && is_heir(l, n, recorded, out)) ||
+           (n->moved[0] != '\0' && account_files_name(n, l->dovecot->user, n->moved, out) &&
+            is_heir(l, n, recorded, out));
 }
 
 /* Until the new name is enabled, only the renamed directory shows it. A store that never had that
@@ -219,11 +290,7 @@ static void judge_rename(const struct look *l, bool at_home, int ended, struct a
     bool is_new = recorded == NULL || (has_moved && n->absent_ms > recorded->ended_ms);
     struct rename x = {.inbox = n->inbox, .since_ms = n->ended_ms, .ended_ms = n->absent_ms};
     x = is_new ? x : *recorded;
-    if (recorded != NULL && recorded->has_twin) { /* this store may never have seen the other one */
-        look_note_twin(l, &n->inbox);
-    }
-    x.has_twin = look_has_twin(l, &n->inbox);
-    if (find_heir(l, n, name)) {
+    if (find_heir(l, n, x.heir, name)) {
         x.heir = hash_bytes(HASH_START, name, strlen(name));
         x.waits = false;
     } else if (has_moved && (is_new || x.waits)) {

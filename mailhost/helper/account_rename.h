@@ -5,14 +5,17 @@
 
 #include "mailhost/helper/look.h"
 
-/* Takes what the account with this INBOX has left under a former name. Other mail under the new
- * name must go first. has_left and recorded: as has_left and former in struct account_question. The
- * former name may then be the user's own. A twin takes only what the record names. */
-bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left,
-                           const char *recorded);
-/* The user is opened without some mail of the home. If a former name still has a copy of the
- * account, that copy gets the mark KEPT_WANTED. The arguments are as above. It needs no lock. */
-bool account_rename_want(struct look *l, const struct uuid *inbox, const char *recorded);
+/* Takes what the account with this INBOX has left under a former name. That must be one of
+ * l->formers, or the user must have its very directory. Other mail under the new name must go
+ * first. has_left: as in struct account_question. The former name may then be the user's own. */
+bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_left);
+/* The new name may come before the end of the former one, as in a swap. A run or a failover between
+ * the two would begin a second INBOX. Returns true, and that name, while the user must wait. */
+bool account_rename_awaits(struct look *l, const struct uuid *inbox, char out[USER_NAME_MAX + 1]);
+/* The user may lack mail that a copy with this INBOX has under another name. That copy gets the
+ * mark KEPT_WANTED. only_homes: the home lives, so only a former home can have more mail. */
+bool account_rename_want(struct look *l, const struct uuid *inbox, bool only_homes);
+bool account_rename_is_wanted(const struct look *l, const struct uuid *inbox);
 /* At a former home: moves away a renamed directory that lies under the name of a later owner. */
 bool account_rename_give_up(struct look *l, const struct account_question *q);
 /* Returns the renames of the question, with all that this store knows of them. */

@@ -30,7 +30,7 @@ enum dsync_task {
     DSYNC_CONNECT, /* connects to Dovecot. It has no answer */
     DSYNC_WHY,     /* fails with the error that Dovecot has logged in the last run, if any */
     DSYNC_RAISE,   /* the mailbox `name` gives out at least `uidnext` and `modseq` from now on */
-    /* If this store lacks mail, `source` is the home's INBOX, and `name` its former user or "": */
+    /* If this store lacks mail, `source` is the home's INBOX: */
     DSYNC_SETTLE, /* new folders get more than `uidvalidity`, and all raises reach the disk */
     DSYNC_PROBE,  /* makes the folder WORK_PROBE with this `guid`, or removes it if that is 0 */
     /* No runs. The text of DSYNC_OK has these values (doveadm_value): */
@@ -81,15 +81,21 @@ struct dsync_mailbox {
     char name[DSYNC_MAILBOX_MAX + 1];
 };
 
+/* What is known of an account beyond this store. A GUID proves no rename, because `cp` keeps it. */
+struct formers {
+    char names[RENAMES_MAX][USER_NAME_MAX + 1]; /* from the record; the unused ones are empty */
+    uint8_t has_twin; /* the home has had the INBOX in another directory, too */
+    uint8_t is_early; /* the feed has not read the record since the first run with this INBOX */
+};
+
 struct account_question {
     uint64_t ended_ms;      /* as the record has it */
     uint64_t reported_ms;   /* wall clock. The record has all messages up to then; 0: not known */
     struct renames renames; /* as the record has them */
     struct uuid successor;  /* the same */
     struct uuid inbox;      /* the user may have had it under another name; or zero */
-    char former[USER_NAME_MAX + 1]; /* the name that the record has for that; or empty */
-    uint8_t has_left; /* the record says that the account with `inbox` has left that name */
-    uint8_t dormant;  /* bit i: the new name of renames.all[i] is that of an absent account */
+    uint8_t has_left;       /* the record says that the account with `inbox` has left that name */
+    uint8_t dormant;        /* bit i: the new name of renames.all[i] is that of an absent account */
     uint8_t at_home;
     uint8_t forgotten;  /* the record has no row of the name */
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */
@@ -110,6 +116,7 @@ struct account_answer {
     uint64_t other;         /* hash_bytes() of another name that `inbox` has had here; or 0 */
     uint64_t has_twin;      /* look_has_twin() of `inbox` */
     uint64_t awaited;       /* as `other`: a name that still has the INBOX of the question */
+    uint64_t has_wanted;    /* an INBOX has come or gone, of which a copy has KEPT_WANTED */
     uint32_t unasked;       /* the INBOX is older than all notes, and may be a former owner's */
     uint32_t state;         /* enum account_state */
 };
@@ -121,6 +128,7 @@ struct dsync_order {
     struct folder_names names;
     struct dsync_mailbox mailbox;
     struct undelete undelete;
+    struct formers formers; /* of mailbox.source, or of account.inbox */
     struct account_question account;
 };
 

@@ -312,11 +312,14 @@ static bool order_valid(const struct dsync_order *o, const char *text, size_t te
     static const char base64[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=";
     bool uids = o->task >= DSYNC_LEND && o->task != DSYNC_RECEIVED;
+    for (unsigned i = 0; i < RENAMES_MAX; i++) {
+        if (!IS_STRING(o->formers.names[i]) || !kept_takes_user(o->formers.names[i])) {
+            return false;
+        }
+    }
     return o->task < DSYNC_TASKS && IS_STRING(o->user) && doveadm_user_valid(o->user) &&
            IS_STRING(o->mailbox.name) && IS_STRING(o->names.prefix) &&
-           o->account.renames.n <= RENAMES_MAX && IS_STRING(o->account.former) &&
-           kept_takes_user(o->account.former) &&
-           (o->task != DSYNC_SETTLE || kept_takes_user(o->mailbox.name)) &&
+           o->account.renames.n <= RENAMES_MAX &&
            text_n <= (uids ? UID_SET_BYTES_MAX : DSYNC_STATE_MAX) &&
            (o->task == DSYNC_STAMPS || o->task == DSYNC_RECEIVED ||
             strspn(text, uids ? "0123456789:," : base64) == text_n);

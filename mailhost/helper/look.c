@@ -21,7 +21,8 @@ static int make_directory(int parent, const char *name)
 
 void look_open(struct look *l, struct doveadm_server *s, const struct dsync_order *o)
 {
-    *l = (struct look){.dovecot = s, .prefix = o->names.prefix, .top = kept_open(s)};
+    *l = (struct look){
+        .dovecot = s, .prefix = o->names.prefix, .formers = &o->formers, .top = kept_open(s)};
     l->notes = kept_takes_user(s->user) ? make_directory(l->top, KEPT_ACCOUNTS) : -1;
 }
 
@@ -105,7 +106,7 @@ bool look_has_twin(const struct look *l, const struct uuid *inbox)
     return faccessat(l->notes, twin_mark_of(inbox, mark), F_OK, 0) == 0;
 }
 
-void look_note_twin(const struct look *l, const struct uuid *inbox)
+static void note_twin(const struct look *l, const struct uuid *inbox)
 {
     char mark[2 + UUID_TEXT_SIZE];
     if (mknodat(l->notes, twin_mark_of(inbox, mark), S_IFREG | 0600, 0) == 0) {
@@ -116,9 +117,11 @@ void look_note_twin(const struct look *l, const struct uuid *inbox)
 void look_note_name(const struct look *l, const struct uuid *inbox)
 {
     char link[1 + UUID_TEXT_SIZE], other[USER_NAME_MAX + 1];
+    struct account_note n;
     if (look_find_other_name(l, inbox, other)) {
-        if (look_still_has(l, other, inbox)) {
-            look_note_twin(l, inbox);
+        account_note_read(l->notes, other, &n);
+        if (n.state == NOTE_LIVES && uuid_equal(&n.inbox, inbox) && n.identity != l->now.identity) {
+            note_twin(l, inbox);
         }
         (void)unlinkat(l->notes, link_of(inbox, link), 0);
     }
@@ -149,6 +152,16 @@ bool look_put_away(const char *place, uid_t owner, int ended, const char *name)
     }
     close(parent);
     return done;
+}
+
+const char *look_ended_path(const struct look *l, const char *user, const struct uuid *inbox,
+                            const char *file, char out[PATH_MAX])
+{
+    char guid[UUID_TEXT_SIZE];
+    uuid_format(inbox, guid);
+    text_format(out, PATH_MAX, "%s/" KEPT_ENDED "/%s/%s/%s", l->dovecot->config->kept_directory,
+                user, guid, file);
+    return out;
 }
 
 /* An account that was put back can end a second time. Its first directory then steps aside. */

@@ -14,6 +14,7 @@
 struct look {
     struct doveadm_server *dovecot;
     const char *prefix;
+    const struct formers *formers;
     int top, notes; /* the kept directory, and KEPT_ACCOUNTS in it; -1: there is none */
     struct account_note noted;
     struct account_note now; /* as Dovecot has the user; NOTE_NONE: it has no such user */
@@ -36,13 +37,15 @@ bool look_find_other_name(const struct look *l, const struct uuid *inbox,
                           char out[USER_NAME_MAX + 1]);
 /* Is the account with this INBOX still in the place that was noted for the user `name`? */
 bool look_still_has(const struct look *l, const char *name, const struct uuid *inbox);
-/* Have two names had this INBOX at the same time, as after a `cp` of a directory? Its last name may
- * then be that of another person. */
+/* Have two names had this INBOX in different directories, as after a `cp`? Its last name may then
+ * be that of another person. */
 bool look_has_twin(const struct look *l, const struct uuid *inbox);
-void look_note_twin(const struct look *l, const struct uuid *inbox);
 void look_note_name(const struct look *l, const struct uuid *inbox);
 
-/* Makes and opens KEPT_ENDED/USER/GUID. */
+/* Writes the path of a file in KEPT_ENDED/USER/GUID. */
+const char *look_ended_path(const struct look *l, const char *user, const struct uuid *inbox,
+                            const char *file, char out[PATH_MAX]);
+/* Makes and opens that directory. */
 int look_open_ended(const struct look *l, const char *user, const struct uuid *inbox, bool anew);
 /* Moves a place into that directory, if it exists and belongs to `owner`. */
 bool look_put_away(const char *place, uid_t owner, int ended, const char *name);

@@ -84,7 +84,7 @@ static void find_owner(struct replay *r, struct note *n)
             n->renamed_ms = u->account.ended_ms;
         }
         const struct rename *next = renames_find(&u->account.renames, &x->inbox);
-        x = next != NULL && rename_leads_on(next) && next->ended_ms > x->ended_ms ? next : NULL;
+        x = next != NULL && next->ended_ms > x->ended_ms ? next : NULL;
     }
     n->user = u;
 }

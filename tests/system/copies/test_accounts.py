@@ -321,7 +321,7 @@ def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijin
     eventually(cluster.says_all_mail_is_twice)
 
 
-@pytest.mark.seconds(50)
+@pytest.mark.seconds(65)
 def test_a_script_may_rename_faster_than_a_feed_looks(sites, beijing, shanghai, cluster, ledger):
     """Two names are swapped, and a third one goes to an older account. A copy is no rename."""
     def copy_of(user):
@@ -355,6 +355,22 @@ def test_a_script_may_rename_faster_than_a_feed_looks(sites, beijing, shanghai, 
     add(sites, twin)
     sites.wait_until_equal(twin, right)
     assert copy_of(right) == copies[right]
+
+    print("A successor gets such a copy only when its model has left, with later mail.")
+    successor = "successor@beijing.test"
+    run("cp", "-a", home(leaver), home(successor))
+    given = set(ledger.client(leaver).reads(at=beijing))
+    _, deleted = ledger.client(leaver).appends(at=beijing, count=2)
+    sites.wait_until_equal(leaver)
+    ledger.client(leaver).deletes([deleted], at=beijing)
+    eventually(lambda: shanghai.dovecot.kept_files(leaver))
+    remove(sites, leaver)
+    shutil.rmtree(home(leaver))
+    eventually(lambda: len(ended(shanghai)), equals=2)
+    add(sites, successor)
+    sites.wait_until_equal(successor)
+    assert set(ledger.client(successor).reads(at=beijing)) == given
+    assert len(ended(shanghai)) == 2 and not shanghai.dovecot.kept_files(successor)
 
     print("By mistake the user database gives one user the directory of another. No account ends.")
     beijing.dovecot.set_userdb_fields(left, f"userdb_home={home(model)}")

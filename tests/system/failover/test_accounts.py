@@ -628,74 +628,90 @@ def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shan
     assert doubled <= {right.user}  # renamed after its replay, as docs/shadows.md says
 
 
-@pytest.mark.seconds(90, full=180)
-@pytest.mark.parametrize("later", [0, pytest.param(70, marks=pytest.mark.full_only)])
-def test_a_fire_after_half_a_rename_opens_the_whole_copy(sites, beijing, shanghai, cluster, ledger,
-                                                         full, later):
-    """The former names stay in the user database.
+@pytest.mark.seconds(120)
+def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai, cluster, ledger,
+                                                        full):
+    """Such a move proves no rename, so the mail is copied anew.
 
-    Boris' directory is renamed. Anna's goes to another disk, so only a person can end her old name.
-    So does that of a third user, whom the administrator opens too early.
+    The former names of Anna and Boris stay in the user database. Boris' directory is only renamed.
     """
     def copy_of(user):
         return (shanghai.dovecot.home(user) / "Maildir").stat().st_ino
 
-    third = "third@beijing.test"
-    stay = [f"{name}@beijing.test" for name in "abcd"]
-    office = Office(sites, ledger, full, [ANNA, BORIS, third, CHEN, *stay])
+    def moves_to_another_disk(user, at):
+        run("cp", "-aT", at.dovecot.home(user), at.dovecot.home(f"new-{user}"))
+        eventually(lambda: shutil.rmtree(at.dovecot.home(user)), equals=None)
+
+    def imports_wanted_copy(client, former, at):
+        [copy] = eventually(lambda: ended(at, former))
+        eventually(lambda: f"rm {copy.with_name('wanted')}" in cluster.details())
+        old_mail = shanghai.dovecot.home(f"old-mail-{former}")
+        run("cp", "-a", copy / "Maildir", old_mail)
+        shanghai.dovecot.adm(f"import -u {client.user} {at.dovecot.format}:{old_mail} Old all")
+        assert client.accepted <= set(client.reads(at=shanghai))
+        copy.with_name("wanted").unlink()
+        eventually(lambda: "may have mail" not in cluster.details())
+
+    before, after, *stay = (f"{name}@beijing.test" for name in "before after a b c".split())
+    office = Office(sites, ledger, full, [ANNA, BORIS, before, after, CHEN, *stay])
     for site in sites:  # the helpers have noted where the mail is
         eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=8)
-    anna, boris, early = map(ledger.forget, (ANNA, BORIS, third))
-    whole = [copy_of(ANNA), copy_of(BORIS)]
-    home = beijing.dovecot.home
-    for user in (ANNA, third):
-        run("cp", "-a", home(user), home(f"new-{user}"))
-        home(user).rename(home(f"spare-{user}"))
-    home(BORIS).rename(home(f"new-{BORIS}"))
-    for user in (ANNA, BORIS, third):
+    anna, boris, early = ledger.forget(ANNA), ledger.forget(BORIS), office.disables(before)
+    whole = copy_of(BORIS)
+    shanghai.dovecot.make_directory(shanghai.dovecot.home(f"new-{before}"))
+    copy_again = shadows.stop_copying(f"new-{before}", to=shanghai)
+    for user in (ANNA, before):
+        moves_to_another_disk(user, at=beijing)
+    beijing.dovecot.home(BORIS).rename(beijing.dovecot.home(f"new-{BORIS}"))
+    for user in (ANNA, BORIS):
         eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
+    office.wait_until(before, "ended")
     for client in (anna, boris, early):
         client.user = f"new-{client.user}"
         office.database.add(client.user)
         ledger.admit(client)
-    sites.wait_until_equal(boris.user)
-    for user in (ANNA, third):
-        eventually(lambda: f"former name {user}" in beijing.feed.log())
-    seen = time.time()
-    eventually(lambda: time.time() > seen + later, seconds=later + 10)
-    assert shanghai.dovecot.number(anna.user, "messages") == 0
-
-    beijing.burn()
-    eventually(lambda: ledger.client("a@beijing.test").logs_in(shanghai), seconds=120)
-    shanghai.dovecot.adm(f"save -u {early.user}", input="Subject: welcome\n\nhello\n")
-    eventually(lambda: early.logs_in(shanghai), seconds=120)
-    cluster.change(f"held release {third}", confirm=third)
-    eventually(lambda: f"held release {ANNA}" in cluster.findings()["MQ-HOME-WAITS"]["hint"])
-    assert not anna.logs_in(shanghai) and not ledger.client(ANNA).logs_in(shanghai)
+    sites.wait_until_equal(anna.user, boris.user)
+    assert copy_of(boris.user) == whole
+    eventually(lambda: cluster.ask(f"home show {early.user}")["stores"])
     cluster.change(f"held release {ANNA}", confirm=ANNA)
+    eventually(lambda: ended(shanghai, ANNA))
+    copy_after = shadows.stop_copying(after, to=shanghai)
+    ledger.client(after).appends(at=beijing)
+
+    print("Beijing burns before one new copy has begun. The administrator opens that user.")
+    beijing.burn()
+    copy_again()
+    copy_after()
     for client in (anna, boris):
         eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted, seconds=120)
-    assert [copy_of(anna.user), copy_of(boris.user)] == whole
     for user in (ANNA, BORIS):
         assert eventually(lambda: [ledger.client(user).reads(at=shanghai)]) == [[]]
+    assert not early.logs_in(shanghai)
+    shanghai.dovecot.adm(f"save -u {early.user}", input="Subject: welcome\n\nhello\n")
+    eventually(lambda: early.logs_in(shanghai), seconds=120)
 
-    print("The third copy outlasts the retention, and status names it until it is imported.")
+    print("The former copy outlasts the retention, and status names it until it is imported.")
     shanghai.feed.crash()
     shanghai.feed.settings["copy.retention"] = "2s"
     shanghai.feed.start()
-    eventually(lambda: not (shanghai.dovecot.kept / ".ended" / ANNA).exists())
-    mark = Path(eventually(lambda: re.search(r"rm (/\S+/wanted)", cluster.details()))[1])
-    assert ended(shanghai, third) == [mark.with_name("0")]
-    old_mail = shanghai.dovecot.home("old-mail")
-    run("cp", "-a", mark.with_name("0") / "Maildir", old_mail)
-    shanghai.dovecot.adm(f"import -u {early.user} maildir:{old_mail} Old all")
-    assert early.accepted <= set(early.reads(at=shanghai))
-    mark.unlink()
-    eventually(lambda: "MQ-COPY-ABSENT" not in cluster.findings() and not ended(shanghai, third))
+    eventually(lambda: not ended(shanghai, ANNA))
+    imports_wanted_copy(early, before, at=shanghai)
+    eventually(lambda: not ended(shanghai, before))
+
+    print("Another account moves after the fire. Only Beijing has its last message.")
+    eventually(lambda: ledger.client(after).logs_in(shanghai))
+    late = office.disables(after)
+    moves_to_another_disk(after, at=shanghai)
+    office.wait_until(after, "ended")
+    late.user = f"new-{after}"
+    office.database.add(late.user)
+    eventually(lambda: late.reads(at=shanghai))
+    beijing.come_back()
+    imports_wanted_copy(late, after, at=beijing)
 
 
 @pytest.mark.seconds(110)
-def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, cluster, ledger, full):
+def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, full):
     """cp gives two accounts one GUID. One model is disabled, one deleted, and one renamed."""
     def twin_of(model):
         twin = ledger.client(f"twin-{model.user}")
@@ -720,8 +736,6 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, cluster, l
     for site in sites:
         eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.*+"))), equals=3)
 
-    for mark in shanghai.dovecot.kept.glob(".accounts/.*+"):  # as if the twins had no copy yet
-        mark.unlink()
     copy_again = office.gets_uncopied_mail(deleted.user)
     for model in (deleted, renamed):
         office.disables(model.user)
@@ -731,17 +745,16 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, cluster, l
     office.moves_directory(renamed, to=f"new-{renamed.user}")
     for name in names[1:]:
         office.wait_until(name, "ended")
-    eventually(lambda: len(list(shanghai.dovecot.kept.glob(".accounts/.*+"))) >= 2)
 
-    print("A twin is renamed, and its new copy is behind. The feed dies when it holds a message.")
-    behind, former = twins[1], twins[1].user
+    print("A twin is renamed, and keeps its copy. The feed dies when it holds a message.")
+    twin, former = twins[1], twins[1].user
+    copy = (shanghai.dovecot.home(former) / "Maildir").stat().st_ino
     office.renames(former, to=f"new-{former}", at=beijing)
-    sites.wait_until_equal(behind.user)
-    copy_again = office.gets_uncopied_mail(behind.user)
+    sites.wait_until_equal(twin.user)
+    assert (shanghai.dovecot.home(twin.user) / "Maildir").stat().st_ino == copy
     ownerless = shanghai.feed.settings["feed.state_directory"] / "ownerless"
     with shanghai.feed.crashes_in_rename(ownerless, at="exit", of_helper=False) as renames:
         beijing.burn()
-        copy_again()
         eventually(lambda: renames() and held_mail(shanghai), seconds=120)
     [file] = held_mail(shanghai)
     file.unlink()  # its directory was not synced, so a power cut would have taken it
@@ -750,10 +763,6 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, cluster, l
     for model in (disabled, renamed):
         office.enables(model)
     office.all_is_well(at=shanghai)
-    [copy] = ended(shanghai, former)
-    eventually(lambda: f"{copy} may have mail that {behind.user} lacks" in cluster.details())
-    [of_the_other] = ended(shanghai, deleted.user)
-    assert not of_the_other.with_name("wanted").is_symlink()
 
 
 @pytest.mark.full_only

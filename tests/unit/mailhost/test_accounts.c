@@ -87,7 +87,7 @@ static void each_renamed_account_of_a_name_keeps_its_own_heir(void)
     struct renames r = {0}, decoded;
     uint8_t bytes[RENAMES_BYTES_MAX];
     for (uint8_t i = 1; i <= RENAMES_MAX + 2; i++) { /* only the first one waits */
-        renames_put(&r, &(struct rename){{{i}}, i * 100u, i * 100u + 50, i, i == 1, i % 2});
+        renames_put(&r, &(struct rename){{{i}}, i * 100u, i * 100u + 50, i, i == 1});
     }
     CHECK(renames_wait(&r) && r.n == RENAMES_MAX);
     CHECK_EQ(renames_find_at(&r, 100)->heir, 1);
@@ -97,9 +97,7 @@ static void each_renamed_account_of_a_name_keeps_its_own_heir(void)
     CHECK(renames_decode((struct bytes){bytes, size}, &decoded));
     CHECK(memcmp(&r, &decoded, sizeof(r)) == 0);
     CHECK(!renames_decode((struct bytes){bytes, size - 1}, &decoded));
-    renames_put(&r, &(struct rename){{{1}}, 100, 150, 0, 0, 1}); /* a twin is deleted */
-    CHECK(renames_find(&r, &(struct uuid){{1}})->has_twin && renames_find_at(&r, 100) == NULL);
-    renames_put(&r, &(struct rename){{{1}}, 100, 150, 0, 0, 0}); /* its directory has gone */
+    renames_put(&r, &(struct rename){{{1}}, 100, 150, 0, 0}); /* its directory has gone */
     CHECK(!renames_wait(&r) && renames_find(&r, &(struct uuid){{1}}) == NULL);
 }
 
