@@ -226,8 +226,7 @@ static void on_searched(struct accounts *a, struct buffer *names)
     uint64_t n = 0, wanted_n = 0;
     while ((name = strsep(&rest, "\n")) != NULL && rest != NULL) {
         if (strchr(name, '/') != NULL) {
-            wanted = name;
-            wanted_n++;
+            wanted = wanted_n++ == 0 ? name : wanted;
         } else if (is_missing(a, roster_find(a->roster, name)) &&
                    feed_config_follows(a->homes->config, name)) {
             one = n++ == 0 ? name : one;
@@ -377,6 +376,7 @@ static void look(struct accounts *a, struct home_user *u)
                                  .renames = u->account.renames,
                                  .successor = u->account.successor,
                                  .dormant = dormant_heirs(a, u),
+                                 .comes = f.takes_over || (f.at_home && u->home.unraised),
                                  .at_home = f.at_home,
                                  .forgotten = f.forgotten,
                                  .replaced = !f.missing && listed->inbox_replaced,

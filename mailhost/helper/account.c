@@ -267,9 +267,12 @@ static bool has_lost_inbox_alone(struct look *l, bool replaced)
 {
     const struct account_note *n = &l->noted;
     char name[USER_NAME_MAX + 1];
-    bool is_older = (look_find_name(l, &l->now.inbox, name) ? strcmp(name, l->dovecot->user) == 0
-                                                            : !replaced) &&
-                    !uuid_zero(&l->now.inbox) && made_s(&l->now.inbox) <= made_s(&n->inbox);
+    bool is_own =
+        look_find_name(l, &l->now.inbox, name)
+            ? strcmp(name, l->dovecot->user) == 0 || (!replaced && look_is_owed(l, &l->now.inbox))
+            : !replaced;
+    bool is_older =
+        is_own && !uuid_zero(&l->now.inbox) && made_s(&l->now.inbox) <= made_s(&n->inbox);
     if (n->state != NOTE_LIVES || l->now.state != NOTE_LIVES || l->now.mount != n->mount ||
         l->now.identity == n->identity || uuid_equal(&l->now.inbox, &n->inbox) ||
         uuid_zero(&n->inbox) || is_older ||
@@ -367,8 +370,12 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
         out->inbox = seen->inbox;
     }
     out->lost = l.lost;
-    out->has_wanted = !uuid_equal(&before, &n->inbox) && (account_rename_is_wanted(&l, &before) ||
-                                                          account_rename_is_wanted(&l, &n->inbox));
+    if (done && q->comes && !uuid_zero(&q->inbox) && !uuid_equal(&out->inbox, &q->inbox)) {
+        done = account_rename_want(&l, &q->inbox, WANT_FOR_WAIT);
+        out->has_wanted = account_rename_is_wanted(&l, &q->inbox);
+    }
+    out->has_wanted |= !uuid_equal(&before, &n->inbox) && (account_rename_is_wanted(&l, &before) ||
+                                                           account_rename_is_wanted(&l, &n->inbox));
     if (done && account_rename_awaits(&l, &q->inbox, name)) {
         out->awaited = hash_bytes(HASH_START, name, strlen(name));
     }
@@ -393,7 +400,7 @@ bool account_keep_former(struct doveadm_server *s, const struct dsync_order *o)
     }
     look_open(&l, s, o);
     account_note_read(l.notes, s->user, &l.now); /* it says which INBOX the user has */
-    bool done = account_rename_want(&l, &o->mailbox.source, false);
+    bool done = account_rename_want(&l, &o->mailbox.source, WANT_FOR_OPENING);
     look_close(&l);
     return done;
 }
@@ -428,8 +435,8 @@ bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
             account_note_read(l.notes, s->user, &l.noted);
             welcome(&l);
             (void)account_rename_follow(&l, inbox, false);
-            done =
-                !is_new || uuid_equal(&l.now.inbox, inbox) || account_rename_want(&l, inbox, true);
+            done = !is_new || uuid_equal(&l.now.inbox, inbox) ||
+                   account_rename_want(&l, inbox, WANT_FOR_RUN);
         }
     }
     look_close(&l);

@@ -207,22 +207,25 @@ static bool want(struct look *l, const char *name, const struct uuid *inbox)
 }
 
 /* Without a recorded name, each copy with this INBOX may be that of the account. */
-bool account_rename_want(struct look *l, const struct uuid *inbox, bool only_homes)
+bool account_rename_want(struct look *l, const struct uuid *inbox, enum want why)
 {
     char name[USER_NAME_MAX + 1], path[PATH_MAX];
     struct account_note n;
     glob_t found = {0};
     if (find_recorded(l, inbox, name)) {
-        return only_homes || !has_copy(l, name, inbox) || want(l, name, inbox);
+        return why != WANT_FOR_OPENING || !has_copy(l, name, inbox) || want(l, name, inbox);
     }
-    bool done = only_homes || uuid_equal(&l->now.inbox, inbox) ||
-                !look_find_other_name(l, inbox, name) || !look_still_has(l, name, inbox) ||
-                want(l, name, inbox);
+    bool is_owed = why != WANT_FOR_RUN && !uuid_equal(&l->now.inbox, inbox);
+    if (is_owed) {
+        look_note_owed(l, inbox);
+    }
+    bool done = !is_owed || !look_find_other_name(l, inbox, name) ||
+                !look_still_has(l, name, inbox) || want(l, name, inbox);
     (void)glob(look_ended_path(l, "*", inbox, "0", path), GLOB_NOSORT, NULL, &found);
     for (size_t i = 0; done && i < found.gl_pathc; i++) {
         const char *former = basename(dirname(dirname(found.gl_pathv[i])));
         account_note_read(AT_FDCWD, look_ended_path(l, former, inbox, KEPT_ENDED_NOTE, path), &n);
-        done = (only_homes && !n.at_home) || want(l, former, inbox);
+        done = (why == WANT_FOR_RUN && !n.at_home) || want(l, former, inbox);
     }
     globfree(&found);
     return done;

@@ -12,9 +12,14 @@ bool account_rename_follow(struct look *l, const struct uuid *inbox, bool has_le
 /* The new name may come before the end of the former one, as in a swap. A run or a failover between
  * the two would begin a second INBOX. Returns true, and that name, while the user must wait. */
 bool account_rename_awaits(struct look *l, const struct uuid *inbox, char out[USER_NAME_MAX + 1]);
+enum want {
+    WANT_FOR_RUN,  /* the home lives, so only a former home can have more mail */
+    WANT_FOR_WAIT, /* the user is not opened yet, and will take a copy that the record names */
+    WANT_FOR_OPENING
+};
 /* The user may lack mail that a copy with this INBOX has under another name. That copy gets the
- * mark KEPT_WANTED. only_homes: the home lives, so only a former home can have more mail. */
-bool account_rename_want(struct look *l, const struct uuid *inbox, bool only_homes);
+ * mark KEPT_WANTED. */
+bool account_rename_want(struct look *l, const struct uuid *inbox, enum want why);
 bool account_rename_is_wanted(const struct look *l, const struct uuid *inbox);
 /* At a former home: moves away a renamed directory that lies under the name of a later owner. */
 bool account_rename_give_up(struct look *l, const struct account_question *q);

@@ -96,6 +96,7 @@ struct account_question {
     struct uuid inbox;      /* the user may have had it under another name; or zero */
     uint8_t has_left;       /* the record says that the account with `inbox` has left that name */
     uint8_t dormant;        /* bit i: the new name of renames.all[i] is that of an absent account */
+    uint8_t comes; /* a failover brings the user here, or the absent account has moved here */
     uint8_t at_home;
     uint8_t forgotten;  /* the record has no row of the name */
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */
@@ -116,7 +117,7 @@ struct account_answer {
     uint64_t other;         /* hash_bytes() of another name that `inbox` has had here; or 0 */
     uint64_t has_twin;      /* look_has_twin() of `inbox` */
     uint64_t awaited;       /* as `other`: a name that still has the INBOX of the question */
-    uint64_t has_wanted;    /* an INBOX has come or gone, of which a copy has KEPT_WANTED */
+    uint64_t has_wanted;    /* a copy with KEPT_WANTED may be new to the search for orphans */
     uint32_t unasked;       /* the INBOX is older than all notes, and may be a former owner's */
     uint32_t state;         /* enum account_state */
 };

@@ -8,8 +8,11 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "mailhost/helper/kept.h"
+
+#define MARK_SIZE (UUID_TEXT_SIZE + 18u)
 
 static int make_directory(int parent, const char *name)
 {
@@ -93,25 +96,46 @@ bool look_still_has(const struct look *l, const char *name, const struct uuid *i
            account_identity(n.sign) == n.identity;
 }
 
-static const char *twin_mark_of(const struct uuid *inbox, char out[2 + UUID_TEXT_SIZE])
+/* user: NULL for the mark of a twin. */
+static const char *mark_of(const struct uuid *inbox, const char *user, char out[MARK_SIZE])
 {
     char link[1 + UUID_TEXT_SIZE];
-    text_format(out, 2 + UUID_TEXT_SIZE, "%s+", link_of(inbox, link));
+    if (user == NULL) {
+        text_format(out, MARK_SIZE, "%s+", link_of(inbox, link));
+    } else {
+        text_format(out, MARK_SIZE, "%s-%016" PRIx64, link_of(inbox, link),
+                    hash_bytes(HASH_START, user, strlen(user)));
+    }
     return out;
+}
+
+static bool has_mark(const struct look *l, const struct uuid *inbox, const char *user)
+{
+    char mark[MARK_SIZE];
+    return faccessat(l->notes, mark_of(inbox, user, mark), F_OK, 0) == 0;
+}
+
+static void note_mark(const struct look *l, const struct uuid *inbox, const char *user)
+{
+    char mark[MARK_SIZE];
+    if (mknodat(l->notes, mark_of(inbox, user, mark), S_IFREG | 0600, 0) == 0) {
+        fsync(l->notes);
+    }
 }
 
 bool look_has_twin(const struct look *l, const struct uuid *inbox)
 {
-    char mark[2 + UUID_TEXT_SIZE];
-    return faccessat(l->notes, twin_mark_of(inbox, mark), F_OK, 0) == 0;
+    return has_mark(l, inbox, NULL);
 }
 
-static void note_twin(const struct look *l, const struct uuid *inbox)
+bool look_is_owed(const struct look *l, const struct uuid *inbox)
 {
-    char mark[2 + UUID_TEXT_SIZE];
-    if (mknodat(l->notes, twin_mark_of(inbox, mark), S_IFREG | 0600, 0) == 0) {
-        fsync(l->notes);
-    }
+    return has_mark(l, inbox, l->dovecot->user);
+}
+
+void look_note_owed(const struct look *l, const struct uuid *inbox)
+{
+    note_mark(l, inbox, l->dovecot->user);
 }
 
 void look_note_name(const struct look *l, const struct uuid *inbox)
@@ -121,7 +145,7 @@ void look_note_name(const struct look *l, const struct uuid *inbox)
     if (look_find_other_name(l, inbox, other)) {
         account_note_read(l->notes, other, &n);
         if (n.state == NOTE_LIVES && uuid_equal(&n.inbox, inbox) && n.identity != l->now.identity) {
-            note_twin(l, inbox);
+            note_mark(l, inbox, NULL);
         }
         (void)unlinkat(l->notes, link_of(inbox, link), 0);
     }

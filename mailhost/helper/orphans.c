@@ -88,7 +88,7 @@ static void add_wanted(const char *kept_directory, struct sentence *out)
     char path[PATH_MAX], user[USER_NAME_MAX];
     glob_t found = {0};
     text_format(path, sizeof(path), "%s/" KEPT_ENDED "/*/*/0", kept_directory);
-    (void)glob(path, GLOB_NOSORT, NULL, &found);
+    (void)glob(path, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         const char *ended = dirname(found.gl_pathv[i]);
         text_format(path, sizeof(path), "%s/" KEPT_WANTED, ended);

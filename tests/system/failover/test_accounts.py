@@ -628,7 +628,7 @@ def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shan
     assert doubled <= {right.user}  # renamed after its replay, as docs/shadows.md says
 
 
-@pytest.mark.seconds(120)
+@pytest.mark.seconds(170)
 def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai, cluster, ledger,
                                                         full):
     """Such a move proves no rename, so the mail is copied anew.
@@ -644,58 +644,69 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
 
     def imports_wanted_copy(client, former, at):
         [copy] = eventually(lambda: ended(at, former))
-        eventually(lambda: f"rm {copy.with_name('wanted')}" in cluster.details())
+        eventually(lambda: f"{copy}, for {client.user}" in cluster.details())
         old_mail = shanghai.dovecot.home(f"old-mail-{former}")
         run("cp", "-a", copy / "Maildir", old_mail)
         shanghai.dovecot.adm(f"import -u {client.user} {at.dovecot.format}:{old_mail} Old all")
         assert client.accepted <= set(client.reads(at=shanghai))
         copy.with_name("wanted").unlink()
-        eventually(lambda: "may have mail" not in cluster.details())
+        eventually(lambda: str(copy) not in cluster.details())
 
-    before, after, *stay = (f"{name}@beijing.test" for name in "before after a b c".split())
-    office = Office(sites, ledger, full, [ANNA, BORIS, before, after, CHEN, *stay])
+    users = [f"{name}@beijing.test" for name in "before paused after a b c d".split()]
+    before, paused, after = users[:3]
+    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, *users])
     for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=8)
-    anna, boris, early = ledger.forget(ANNA), ledger.forget(BORIS), office.disables(before)
-    whole = copy_of(BORIS)
-    shanghai.dovecot.make_directory(shanghai.dovecot.home(f"new-{before}"))
-    copy_again = shadows.stop_copying(f"new-{before}", to=shanghai)
-    for user in (ANNA, before):
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=10)
+    anna, boris = map(ledger.forget, (ANNA, BORIS))
+    early, on_leave = map(office.disables, (before, paused))
+    whole, copies_again = copy_of(BORIS), []
+    for user in (before, paused):
+        shanghai.dovecot.make_directory(shanghai.dovecot.home(f"new-{user}"))
+        copies_again.append(shadows.stop_copying(f"new-{user}", to=shanghai))
+    for user in (ANNA, before, paused):
         moves_to_another_disk(user, at=beijing)
     beijing.dovecot.home(BORIS).rename(beijing.dovecot.home(f"new-{BORIS}"))
     for user in (ANNA, BORIS):
         eventually(lambda: "another person's" in cluster.screen(f"home show {user}"))
-    office.wait_until(before, "ended")
-    for client in (anna, boris, early):
+    for user in (before, paused):
+        office.wait_until(user, "ended")
+    for client in (anna, boris, early, on_leave):
         client.user = f"new-{client.user}"
         office.database.add(client.user)
         ledger.admit(client)
     sites.wait_until_equal(anna.user, boris.user)
     assert copy_of(boris.user) == whole
-    eventually(lambda: cluster.ask(f"home show {early.user}")["stores"])
+    for client in (early, on_leave):
+        eventually(lambda: cluster.ask(f"home show {client.user}")["stores"])
+        eventually(lambda: (beijing.dovecot.kept / ".accounts" / client.user).exists())
+    office.database.disable(on_leave.user)
+    office.wait_until(on_leave.user, "absent")
     cluster.change(f"held release {ANNA}", confirm=ANNA)
     eventually(lambda: ended(shanghai, ANNA))
-    copy_after = shadows.stop_copying(after, to=shanghai)
+    copies_again.append(shadows.stop_copying(after, to=shanghai))
     ledger.client(after).appends(at=beijing)
 
-    print("Beijing burns before one new copy has begun. The administrator opens that user.")
+    print("Beijing burns before two new copies have begun. One of these users is disabled.")
     beijing.burn()
-    copy_again()
-    copy_after()
+    for copy_again in copies_again:
+        copy_again()
     for client in (anna, boris):
         eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted, seconds=120)
     for user in (ANNA, BORIS):
         assert eventually(lambda: [ledger.client(user).reads(at=shanghai)]) == [[]]
-    assert not early.logs_in(shanghai)
-    shanghai.dovecot.adm(f"save -u {early.user}", input="Subject: welcome\n\nhello\n")
-    eventually(lambda: early.logs_in(shanghai), seconds=120)
+    eventually(lambda: "2 copies of an ended account" in cluster.details())
 
-    print("The former copy outlasts the retention, and status names it until it is imported.")
+    print("The former copies outlast the retention, and status names each until it is imported.")
     shanghai.feed.crash()
     shanghai.feed.settings["copy.retention"] = "2s"
     shanghai.feed.start()
     eventually(lambda: not ended(shanghai, ANNA))
-    imports_wanted_copy(early, before, at=shanghai)
+    assert not early.logs_in(shanghai)
+    office.database.change("UPDATE mailbox SET active = 1 WHERE email = ?", on_leave.user)
+    for client, former in ((early, before), (on_leave, paused)):
+        shanghai.dovecot.adm(f"save -u {client.user}", input="Subject: welcome\n\nhello\n")
+        eventually(lambda: client.logs_in(shanghai), seconds=120)
+        imports_wanted_copy(client, former, at=shanghai)
     eventually(lambda: not ended(shanghai, before))
 
     print("Another account moves after the fire. Only Beijing has its last message.")
@@ -708,6 +719,14 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     eventually(lambda: late.reads(at=shanghai))
     beijing.come_back()
     imports_wanted_copy(late, after, at=beijing)
+
+    print("A repair gives the opened users their own INBOX back. That is no new person.")
+    for user in (early.user, on_leave.user):
+        eventually(lambda: len(cluster.ask(f"home show {user}")["stores"]), equals=2)
+        cluster.change(f"repair {user}", confirm=user)
+    sites.wait_until_equal(early.user, on_leave.user)
+    shanghai.feed.wait_for_sweeps(2)
+    eventually(cluster.says_all_mail_is_twice)
 
 
 @pytest.mark.seconds(110)
