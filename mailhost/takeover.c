@@ -215,9 +215,19 @@ static bool on_page(struct user_record *r, const Mq__QueryResult *result)
     return true;
 }
 
+/* An end removes the home's report of its successor, and the fire may come before the next one. */
+static bool seeks_unreported_inbox(const struct takeover_user *u)
+{
+    struct uuid inbox = u->user->account.successor;
+    (void)homes_find_former(u->takeover->homes, u->user->name, &inbox);
+    return uuid_zero(&u->inbox) && u->facts.listed == 0 && !u->user->account.doubted &&
+           !uuid_zero(&inbox) && accounts_seek(u->takeover->accounts, u->user, inbox);
+}
+
 static void on_record(struct user_record *r, enum status status)
 {
     struct takeover_user *u = r->arg;
+    u->facts.unsought |= status == OK && seeks_unreported_inbox(u);
     if (status == OK && !u->lacks && u->takeover->shadows != NULL && u->user->fails_over) {
         shadows_raise(u->takeover->shadows, u->user->name, u->complete_ms);
     }

@@ -408,7 +408,8 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
         ledger.client(user).appends(at=beijing)
     eventually(orphans, equals=[1, 8])
     eventually(cluster.says_all_mail_is_twice)
-    assert re.search(r"MQ-COPY-ORPHANS.* mail-beijing \w+ 6 \? ", cluster.screen("status"))
+    eventually(lambda: re.search(r"MQ-COPY-ORPHANS.* mail-beijing \w+ 6 \? ",
+                                 cluster.screen("status")))
     assert cluster.screen("status -v").count("besides any directories of no account") == 2
     assert only_there() == [None, None]
 
