@@ -110,7 +110,7 @@ def test_no_record_turns_the_direction_round(sites, beijing, shanghai, cluster, 
     assert new.home_of(ANNA) == "beijing"
     eventually(lambda: "home of 2 users" in new.details())
     move(new, BO, "shanghai")
-    eventually(lambda: BO not in new.findings()["MQ-HOME-UNCONFIRMED"]["text"])
+    eventually(lambda: f"clusterctl failover {BO} " not in new.details())  # of either host
     follow_advice(new)
     assert new.home_of(ANNA) == "shanghai"
     is_copied_from_shanghai()
