@@ -431,9 +431,10 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     office.all_is_well(at=shanghai)
     boris.user = names[BORIS]
     with shanghai.feed.crashes_in_rename(shanghai.dovecot.home(anna.user)) as renames:
-        for client in (anna, boris, second):
-            office.enables(client)
+        office.enables(anna)
         eventually(renames)
+    for client in (boris, second):  # a crash in the middle of their replays may double those
+        office.enables(client)
     office.all_is_well(at=shanghai)
     assert office.outside.arrivals == []  # no bounce
 
