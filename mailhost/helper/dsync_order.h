@@ -81,7 +81,7 @@ struct dsync_mailbox {
     char name[DSYNC_MAILBOX_MAX + 1];
 };
 
-/* What is known of an account beyond this store. A GUID proves no rename, because `cp` keeps it. */
+/* The record and the home give these facts. A GUID proves no rename, because `cp` keeps it. */
 struct formers {
     char names[RENAMES_MAX][USER_NAME_MAX + 1]; /* from the record; the unused ones are empty */
     uint8_t has_twin; /* the home has had the INBOX in another directory, too */
