@@ -1,6 +1,7 @@
 #include "mailhost/helper/orphans.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <libgen.h>
@@ -82,22 +83,32 @@ static void read_ended(struct search *x, const char *kept_directory)
     globfree(&found);
 }
 
-/* An account that still has its former name is not listed, because that name has the copy. */
-static void add_wanted(const char *kept_directory, struct sentence *out)
+static int is_read_error(const char *path, int error)
+{
+    (void)path;
+    return error != ENOENT;
+}
+
+/* An account that still has its former name is not listed, because that name has the copy. Returns
+ * false if the list may lack a copy. */
+static bool add_wanted(const char *kept_directory, struct sentence *out)
 {
     char path[PATH_MAX], user[USER_NAME_MAX];
     glob_t found = {0};
     text_format(path, sizeof(path), "%s/" KEPT_ENDED "/*/*/0", kept_directory);
-    (void)glob(path, 0, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc; i++) {
+    int result = glob(path, 0, is_read_error, &found);
+    bool is_whole = result == 0 || result == GLOB_NOMATCH;
+    for (size_t i = 0; is_whole && i < found.gl_pathc; i++) {
         const char *ended = dirname(found.gl_pathv[i]);
         text_format(path, sizeof(path), "%s/" KEPT_WANTED, ended);
         ssize_t n = readlink(path, user, sizeof(user));
+        is_whole = n > 0 || errno == ENOENT;
         if (n > 0) {
             sentence_add(out, "%.*s%s\n", (int)n, user, ended);
         }
     }
     globfree(&found);
+    return is_whole;
 }
 
 static void add_names(const struct search *x, const struct layout *l, struct sentence *out)
@@ -135,12 +146,12 @@ bool orphans_list(struct doveadm_server *s, char out[DSYNC_STATE_MAX + 1])
     }
     closedir(d);
     read_ended(&x, s->config->kept_directory);
-    add_wanted(s->config->kept_directory, &names);
+    bool is_read = add_wanted(s->config->kept_directory, &names);
     for (unsigned i = 0; i < x.layouts_n; i++) {
         add_names(&x, &x.layouts[i], &names);
     }
     sentence_add(&names, x.layouts_n > 0 ? ORPHANS_END : "");
     tdestroy(x.noted, free);
     x.noted = NULL;
-    return true;
+    return is_read || doveadm_server_fail(s, DSYNC_FAILED, "cannot read the ended accounts");
 }
