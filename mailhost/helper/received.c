@@ -12,7 +12,7 @@
 
 struct wanted {
     char id[QUEUE_ID_SIZE];
-    bool found;
+    enum received found;
 };
 
 struct scan {
@@ -24,7 +24,8 @@ struct scan {
     char word[64];
     size_t word_n;
     bool escaped, in_header, after_id;
-    bool counts, of_replay; /* counts: the next ID does. of_replay: this line is a replay's */
+    bool counts;    /* the next ID follows a UID, or the line of a replay */
+    bool of_replay; /* this line is that of a replay */
 };
 
 static int compare(const void *a, const void *b)
@@ -59,8 +60,8 @@ static void take_word(struct scan *s)
         s->of_replay = false;
     } else if (s->after_id && (s->counts || s->uids == NULL) && queue_id_us(s->word) != 0) {
         struct wanted *w = bsearch(s->word, s->wanted, s->wanted_n, sizeof(*w), compare);
-        if (w != NULL) {
-            w->found = true;
+        if (w != NULL && w->found != RECEIVED_REPLAY) {
+            w->found = s->counts ? RECEIVED_REPLAY : RECEIVED_ORIGINAL;
         }
         if (w != NULL && s->uids != NULL) {
             (void)uid_set_add(s->uids, s->uid); /* it fits, because the whole set did */
@@ -85,6 +86,7 @@ static void take(void *arg, const char *data, size_t size)
         }
         s->escaped = *c == '\1';
         s->in_header ^= *c == '\t';
+        s->counts &= *c != '\t' || s->uids != NULL;
     }
 }
 
@@ -102,7 +104,7 @@ bool received_find_ids(struct doveadm_server *s, const char *ids, char *out)
     }
     *out = '\0';
     for (const struct wanted *w = scan->wanted; w < scan->wanted + scan->wanted_n; w++) {
-        out = w->found ? stpcpy(stpcpy(out, " "), w->id) : out;
+        out += w->found != RECEIVED_NEVER ? sprintf(out, "%c%s", w->found, w->id) : 0;
     }
     return true;
 }

@@ -9,8 +9,11 @@
 #define RECEIVED_IDS_MAX 8192u
 #define REPLAY_HELO      "replay.invalid" /* each replay names itself so, or with a prefix */
 
-/* `out` gets those IDs that the user has in any folder, or in the kept mail. It has the same form,
- * and may be the same memory. A folder that cannot be read hides its own messages only. */
+/* The character before an ID in an answer. */
+enum received { RECEIVED_NEVER, RECEIVED_ORIGINAL = ' ', RECEIVED_REPLAY = '+' };
+
+/* `out` gets those IDs that the user has in any folder, or in the kept mail. It may be the memory
+ * of `ids`. A folder that cannot be read hides its own messages only. */
 bool received_find_ids(struct doveadm_server *s, const char *ids, char *out);
 /* `out` gets those of the messages that came with one of the IDs. Only the last Postfix counts, and
  * the one before a replay: a redirected message has the lines of its original, too. */

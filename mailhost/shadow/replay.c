@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log_line.h"
 #include "base/must.h"
+#include "mailhost/helper/received.h"
 #include "mailhost/shadow/ownerless.h"
 #include "mailhost/shadow/queue_file.h"
 #include "mailhost/shadow/spool_file.h"
@@ -54,17 +55,20 @@ static struct home_user *find_user(struct replay *r, const char *address)
 }
 
 /* A stored message follows each rename of its account, as far as the new names are enabled.
- * A replay keeps its user for the checks. */
-static void find_owner(struct replay *r, struct note *n)
+ * The note of a replay no longer has the time of the first delivery. So after a restart the checks
+ * follow the renames from the time of arrival. */
+static void find_owner(struct replay *r, struct note *n, uint64_t arrived_ms)
 {
-    if (n->user != NULL && n->outcome == OUTCOME_REPLAYED) {
+    if (n->keeps_user) {
         return;
     }
     struct home_user *u = n->named = n->named != NULL ? n->named : find_user(r, n->address);
-    const struct rename *x =
-        u != NULL && n->outcome == OUTCOME_STORED && n->at_ms >= u->account.unsure_ms
-            ? renames_find_at(&u->account.renames, n->at_ms)
-            : NULL;
+    uint64_t stored_ms = n->outcome == OUTCOME_STORED     ? n->at_ms
+                         : n->outcome == OUTCOME_REPLAYED ? arrived_ms
+                                                          : 0;
+    const struct rename *x = u != NULL && stored_ms != 0 && stored_ms >= u->account.unsure_ms
+                                 ? renames_find_at(&u->account.renames, stored_ms)
+                                 : NULL;
     n->renamed_ms = 0;
     n->awaits_name = false;
     while (x != NULL) {
@@ -150,7 +154,7 @@ uint64_t replay_counted_ms(struct replay *r, struct shadow *x)
     learn_domains(r, x);
     for (struct note *n = x->notes; n < x->notes + x->notes_n; n++) {
         if (n->outcome != OUTCOME_SENT && n->outcome != OUTCOME_BOUNCED) {
-            find_owner(r, n);
+            find_owner(r, n, x->since_ms);
             uint64_t named_ms = counted_ms_of(r, n, n->named),
                      user_ms = counted_ms_of(r, n, n->user);
             ms = named_ms > ms ? named_ms : ms;
@@ -185,6 +189,7 @@ static enum replay_step plan_for(struct replay *r, const struct shadow *x, const
         .has_user = u != NULL,
         .absent = is_absent(n, u),
         .expands = n->in_file && local_domains_have(&r->local, n->address),
+        .knows_renames = r->homes->watch.whole_ms != 0,
         .unsettled = r->homes->watch.whole_ms < r->ordered_ms || lags || is_closed,
         .lost_ms = loss != NULL ? loss->lost_ms : 0,
         .safe_ms = loss != NULL ? safe_ms_of(n, loss) : 0,
@@ -206,7 +211,7 @@ static enum replay_step step_of(struct replay *r, const struct shadow *x, struct
     if (!n->in_file) {
         return REPLAY_SKIP;
     }
-    find_owner(r, n);
+    find_owner(r, n, x->since_ms);
     const struct home_user *u = n->user;
     bool is_delivered = n->outcome > OUTCOME_DEFERRED || !shadow_waits(x);
     enum replay_step again =
@@ -448,19 +453,20 @@ bool replay_is_due(struct replay *r, const char *user)
 
 /* ---- looks ---- */
 
-static bool has_id(struct bytes ids, const char *id)
+static enum received find_id(struct bytes ids, const char *id)
 {
     size_t n = strlen(id);
     const uint8_t *end = ids.data + ids.size, *at = ids.data;
     while (ids.size > 0 && (at = memmem(at, (size_t)(end - at), id, n)) != NULL) {
-        at += n;
-        if (at == end || *at == ' ') {
-            return true;
+        if (at > ids.data && !isalnum(at[-1]) && (at + n == end || !isalnum(at[n]))) {
+            return at[-1] == RECEIVED_REPLAY ? RECEIVED_REPLAY : RECEIVED_ORIGINAL;
         }
+        at += n;
     }
-    return false;
+    return RECEIVED_NEVER;
 }
 
+/* A look before a replay can find one: a crash has then cost the note of that replay. */
 static void end_look(struct replay_looker *l, bool whole, struct bytes found)
 {
     struct replay *r = l->replay;
@@ -471,7 +477,8 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
                                                : !whole && l->dsync.end == DSYNC_NO_USER);
     for (size_t i = 0; i < l->shadows.size / sizeof(struct shadow *); i++) {
         struct shadow *x = all[i];
-        bool has = whole && has_id(found, x->id);
+        enum received as = whole ? find_id(found, x->id) : RECEIVED_NEVER;
+        bool has = as != RECEIVED_NEVER;
         x->users--;
         for (struct note *n = x->notes; n < x->notes + x->notes_n && !r->canceled; n++) {
             enum replay_step step = n->user == l->user ? step_of(r, x, n) : REPLAY_SKIP;
@@ -480,11 +487,12 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
             } else if (step == REPLAY_CHECK) {
                 n->checks_left = (uint8_t)(has ? 0 : n->checks_left - 1u);
             }
+            if ((has && step == REPLAY_CHECK) || (as == RECEIVED_REPLAY && step == REPLAY_LOOK)) {
+                spool_replayed(r->spool, l->user->name, x->id);
+            }
             if (has && step == REPLAY_LOOK) {
                 spool_note(r->spool, x, n->address, OUTCOME_FOUND, clock_wall_ms(&clock_system),
                            "");
-            } else if (has && step == REPLAY_CHECK) {
-                spool_replayed(r->spool, l->user->name, x->id);
             }
         }
     }
@@ -575,6 +583,7 @@ static void on_injected(uv_work_t *w, int canceled)
         struct note *n = shadow_note(x, j->recipients[i].address, false);
         if (j->recipients[i].accepted) {
             n->checks_left = REPLAY_CHECKS;
+            n->keeps_user = n->user != NULL;
             spool_note(r->spool, x, n->address, OUTCOME_REPLAYED, clock_wall_ms(&clock_system),
                        j->ownerless ? OWNERLESS : j->new_id);
         }

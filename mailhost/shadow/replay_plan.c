@@ -71,7 +71,7 @@ enum replay_step replay_plan(const struct shadow *x, const struct note *n,
 {
     if (n->checks_left > 0 && f->has_user) {
         uint64_t after_ms = (uint64_t)REPLAY_CHECK_MS << (REPLAY_CHECKS - n->checks_left);
-        return f->now_ms - n->at_ms >= after_ms ? REPLAY_CHECK : REPLAY_WAIT;
+        return f->knows_renames && f->now_ms - n->at_ms >= after_ms ? REPLAY_CHECK : REPLAY_WAIT;
     }
     bool is_cut_off = may_be_cut_off(x, n, f);
     if (!is_cut_off && !is_missing(x, n, f)) {

@@ -17,12 +17,13 @@
 bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t protected_ms);
 
 struct replay_facts {
-    bool successor;   /* the message has gone on under an ID with a shadow */
-    bool has_user;    /* the address is that of a known user */
-    bool expands;     /* local(8) delivers to it, so an alias or a .forward may add addresses */
-    bool absent;      /* the account is disabled, or its new name is not enabled yet */
-    bool unsettled;   /* the mailboxes of this user may still gain old mail */
-    uint64_t lost_ms; /* as in struct spool_user */
+    bool successor;     /* the message has gone on under an ID with a shadow */
+    bool has_user;      /* the address is that of a known user */
+    bool expands;       /* local(8) delivers to it, so an alias or a .forward may add addresses */
+    bool absent;        /* the account is disabled, or its new name is not enabled yet */
+    bool knows_renames; /* the feed has read the record since its start */
+    bool unsettled;     /* the mailboxes of this user may still gain old mail */
+    uint64_t lost_ms;   /* as in struct spool_user */
     uint64_t safe_ms;
     uint64_t left_ms;   /* since then, after that loss, another store is the home; 0: none is */
     uint64_t former_ms; /* an account of this name ended then, and no rename leads on; or 0 */

@@ -47,6 +47,7 @@ struct note {
     bool told;        /* to the partner */
     bool in_file;     /* this and the rest are for replay.h */
     bool awaits_name; /* the account is renamed, and its new name is not enabled */
+    bool keeps_user;  /* this process has replayed the message to `user` */
     uint8_t looks, checks_left;
     struct home_user *named; /* by the address */
     struct home_user *user;  /* who has that mailbox now, after a rename */

@@ -123,7 +123,9 @@ static void a_replayed_message_is_searched_for_until_its_checks_are_used_up(void
 {
     struct shadow x = {.side = SIDE_PARTNER, .flags = SHADOW_TAKEN};
     struct note n = {.outcome = OUTCOME_REPLAYED, .at_ms = FIRE_MS, .checks_left = REPLAY_CHECKS};
-    struct replay_facts f = {.has_user = true};
+    struct replay_facts f = {.has_user = true, .now_ms = FIRE_MS + REPLAY_CHECK_MS};
+    CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_WAIT);
+    f.knows_renames = true;
     for (uint64_t after_ms = REPLAY_CHECK_MS; n.checks_left > 0; n.checks_left--, after_ms *= 2) {
         f.now_ms = FIRE_MS + after_ms - 1;
         CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_WAIT);
