@@ -417,7 +417,7 @@ def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, 
     shanghai.dovecot.replace_home(hired, cluster.lab.dir / "moved")
 
     print("An account that was disabled comes back. New people get two of the old names.")
-    with shanghai.feed.crashes_in_rename(idle) as notes:  # the record has the doubt by then
+    with shanghai.feed.crashes_in("renameat", idle) as notes:  # the record has the doubt by then
         add(sites, dormant, idle)
         eventually(notes, equals=2)
     assert eventually(lambda: [ledger.client(idle).reads(at=shanghai)]) == [[]]

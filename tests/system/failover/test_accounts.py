@@ -381,7 +381,7 @@ def test_status_says_that_public_folders_need_their_user(ordinary, cluster):
     assert not cluster.says_all_mail_is_twice()
 
 
-@pytest.mark.seconds(180)
+@pytest.mark.seconds(210)
 def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai, cluster, ledger,
                                                         full):
     """Each one has mail without a copy.
@@ -389,6 +389,9 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     Anna moves to the domain of the other site, and a second Anna leaves that name, too. Both
     directories have their new names before the fire. Boris is renamed before his replay.
     """
+    def has_found_replay(client):
+        return re.search(rf"replayed\t\w+\t{client.user}\n", shanghai.feed.notes.read_text())
+
     second_name = f"second-{ANNA}"
     names = {ANNA: "anna@shanghai.test", BORIS: f"new-{BORIS}"}
     stay = [f"stays{n}@beijing.test" for n in range(3)]
@@ -430,11 +433,18 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
         office.hires(user)
     office.all_is_well(at=shanghai)
     boris.user = names[BORIS]
-    with shanghai.feed.crashes_in_rename(shanghai.dovecot.home(anna.user)) as renames:
+    with shanghai.feed.crashes_in("renameat", shanghai.dovecot.home(anna.user)) as renames:
         office.enables(anna)
         eventually(renames)
-    for client in (boris, second):  # a crash in the middle of their replays may double those
-        office.enables(client)
+    office.all_is_well(at=shanghai)
+    eventually(lambda: has_found_replay(anna))
+
+    print("The feed dies before it has noted a replay, and then before it has checked one.")
+    for client, lost in ((boris, r"note\t1\t\w+\t7\t"), (second, r"replayed\t")):
+        with shanghai.feed.crashes_before_note(lost):
+            office.enables(client)
+            office.all_is_well(at=shanghai)
+        eventually(lambda: has_found_replay(client))
     office.all_is_well(at=shanghai)
     assert office.outside.arrivals == []  # no bounce
 
@@ -619,7 +629,7 @@ def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shan
         with looks_wait(beijing) as has_begun:  # until strace is there
             beijing.come_back()
             eventually(has_begun)
-            renames = crash.enter_context(beijing.feed.crashes_in_rename(new.user, at="exit"))
+            renames = crash.enter_context(beijing.feed.crashes_in("renameat", new.user, at="exit"))
         eventually(lambda: renames() and not beijing.dovecot.home(new.user).exists())
     sites.wait_until_equal(new.user)
     late = office.hires(name("left"))
@@ -688,9 +698,11 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     ledger.client(after).appends(at=beijing)
 
     print("Beijing burns before two new copies have begun. One of these users is disabled.")
-    beijing.burn()
-    for copy_again in copies_again:
-        copy_again()
+    with shanghai.feed.crashes_in("symlinkat", "wanted") as marks:
+        beijing.burn()
+        for copy_again in copies_again:
+            copy_again()
+        eventually(marks, seconds=120)
     for client in (anna, boris):
         eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted, seconds=120)
     for user in (ANNA, BORIS):
@@ -702,6 +714,13 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     shanghai.feed.settings["copy.retention"] = "2s"
     shanghai.feed.start()
     eventually(lambda: not ended(shanghai, ANNA))
+    eventually(lambda: "2 copies of an ended account" in cluster.details())
+    mark = ended(shanghai, before)[0].with_name("wanted")
+    mark.rename(f"{mark}.aside")
+    mark.touch()  # a mark that cannot be read still counts
+    shanghai.feed.wait_for_sweeps(2)
+    assert "2 copies of an ended account" in cluster.details()
+    os.rename(f"{mark}.aside", mark)
     assert not early.logs_in(shanghai)
     office.database.change("UPDATE mailbox SET active = 1 WHERE email = ?", on_leave.user)
     for client, former in ((early, before), (on_leave, paused)):
@@ -773,7 +792,7 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, fu
     sites.wait_until_equal(twin.user)
     assert (shanghai.dovecot.home(twin.user) / "Maildir").stat().st_ino == copy
     ownerless = shanghai.feed.settings["feed.state_directory"] / "ownerless"
-    with shanghai.feed.crashes_in_rename(ownerless, at="exit", of_helper=False) as renames:
+    with shanghai.feed.crashes_in("renameat", ownerless, at="exit", of_helper=False) as renames:
         beijing.burn()
         eventually(lambda: renames() and held_mail(shanghai), seconds=120)
     [file] = held_mail(shanghai)

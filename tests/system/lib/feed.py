@@ -4,6 +4,7 @@ Each start of the Dovecot runs `mailfeed configure` first.
 """
 import contextlib
 import itertools
+import os
 import re
 
 from lib.cluster import ini
@@ -73,28 +74,43 @@ class Feed(Process):
         self.kill(children=False)
 
     @contextlib.contextmanager
-    def crashes_in_rename(self, name, at="enter", of_helper=True):
-        """Each rename(2) with this name or directory waits 5 s at its "enter" or "exit".
+    def crashes_in(self, call, name, at="enter", of_helper=True):
+        """Each such call with this name or directory waits 5 s at its "enter" or "exit".
 
-        Gives a function that counts the renames which have begun. At the end all processes get
+        Gives a function that counts the calls which have begun. At the end all processes get
         kill -9, and the feed starts again.
         """
         def below(pid):
             children = run("pgrep", "-P", pid, code=None).stdout.split()
             return [each for child in children for each in (child, *below(child))]
 
-        strace, calls = Process(self.lab, "strace"), "renameat,renameat2"
+        strace, calls = Process(self.lab, "strace"), f"/^{call}"
         strace.spawn("strace", "-f", "--quiet=exit", "-P", name, "-e", f"trace={calls}",
                      "--signal=none", "-e", f"inject={calls}:delay_{at}=5s",
                      "-p", ",".join(below(self.pid)) if of_helper else self.pid)
         try:
             eventually(lambda: "attached" in strace.log())
-            yield lambda: strace.log().count("renameat(")
+            yield lambda: strace.log().count(f"{call}(")
             self.freeze()
             run("kill", "-9", *below(self.pid), code=None)
         finally:
             strace.kill()
         self.kill()
+        self.start()
+
+    @property
+    def notes(self):
+        return self.settings["feed.state_directory"] / "shadows/notes"
+
+    @contextlib.contextmanager
+    def crashes_before_note(self, line):
+        """At the end the spool loses the first new line that matches, and all later ones."""
+        before, pattern = self.notes.read_text(), re.compile(f"(?m)^.{{9}}{line}")
+        yield
+        lost = eventually(lambda: pattern.search(self.notes.read_text(), len(before)))
+        self.crash()
+        assert self.notes.read_text().startswith(before)  # the feed has only appended
+        os.truncate(self.notes, lost.start())
         self.start()
 
     def wait_for_sweeps(self, count):
