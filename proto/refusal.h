@@ -145,7 +145,10 @@
       "the stores of the user must be equal first. See clusterctl mailbox list and held list")     \
     X(MOVE_SILENT, CONFLICT, "a store of the user is silent. See clusterctl store list")           \
     X(STORE_STRANGER, CONFLICT, "this store is not the user's home, its partner or the next home") \
-    X(USER_FENCED, STALE_TOKEN, "the directory has another leader now")
+    X(USER_FENCED, STALE_TOKEN, "the directory has another leader now")                            \
+    X(HOME_UNHEARD, CONFLICT,                                                                      \
+      "a store has not reported since this user moved, and would serve the old mail again. Wait "  \
+      "until it is back, or use clusterctl store forget. clusterctl store list shows the stores")
 
 enum refusal {
     REFUSAL_NONE,

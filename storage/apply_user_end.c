@@ -15,11 +15,15 @@
  * again. It also finds users who left: their mail was deleted everywhere USER_LEFT_MS ago. An
  * absent user has not left. Neither has a name that leads to a renamed account, because shadows may
  * still have it. If a user database lists nobody, the deletions are held. So a held mailbox counts
- * as deleted only while the feed that lost it still reports. */
+ * as deleted only while the feed that lost it still reports.
+ *
+ * A store that has missed a move takes itself for the home, and only the row can correct it. So the
+ * row of a moved user stays until each store has reported again. */
 #include "storage/apply_allowance.h"
 
 #include <string.h>
 
+#include "proto/level.h"
 #include "proto/states.h"
 #include "storage/record_queue.h"
 
@@ -41,6 +45,31 @@ static bool mailbox_left(struct env_txn *txn, const struct mailbox_row *m, uint6
            store.heard_ms + LEAD_SILENT_MS > now_ms;
 }
 
+/* Returns CONFLICT if a store may not know this home yet. */
+static enum status check_stores(struct env_txn *txn, const struct home *h)
+{
+    struct env_cursor *stores;
+    struct bytes key, value;
+    struct store_row row;
+    struct key from = key_store_state(1);
+    if (h->generation <= 1) {
+        return OK;
+    }
+    enum status s = env_cursor_open(txn, TABLE_STORE, &stores);
+    if (s != OK) {
+        return s;
+    }
+    s = env_cursor_seek(stores, key_bytes(&from), &key, &value);
+    while (s == OK && key.size == from.size && key.data[0] == from.data[0] &&
+           (s = store_row_decode(get_be32(key.data + 1), value, &row)) == OK) {
+        bool lags =
+            row.stage == STORE_REPORTED && row.number != h->store && row.complete_ms < h->since_ms;
+        s = lags ? STATUS_CONFLICT : env_cursor_next(stores, &key, &value);
+    }
+    env_cursor_close(stores);
+    return s == STATUS_NOT_FOUND ? OK : s;
+}
+
 enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, uint64_t now_ms,
                             bool *out_end)
 {
@@ -48,13 +77,15 @@ enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, 
     struct bytes key, value;
     struct mailbox_row m;
     struct key from = key_u32(owner->number);
-    bool stays = owner->home.account == ACCOUNT_ABSENT || renames_lead_on(&owner->home.renames);
+    enum status s = owner->home.account == ACCOUNT_ENDED ? check_stores(txn, &owner->home) : OK;
+    bool stays =
+        s != OK || owner->home.account == ACCOUNT_ABSENT || renames_lead_on(&owner->home.renames);
     *out_end = owner->stage != OWNER_LIVES ||
                (!stays && owner->left_ms != 0 && owner->left_ms + USER_LEFT_MS <= now_ms);
     if (*out_end || stays || owner->mailboxes == 0) {
-        return OK;
+        return s == STATUS_CONFLICT ? OK : s;
     }
-    enum status s = env_cursor_open(txn, TABLE_MAILBOX, &mailboxes);
+    s = env_cursor_open(txn, TABLE_MAILBOX, &mailboxes);
     if (s != OK) {
         return s;
     }
@@ -246,7 +277,14 @@ enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c)
     if (!end) {
         return apply_refuse(a, REFUSAL_USER_BACK);
     }
-    enum status s = c->to != 0 || row.moves_to != 0 ? plan_move(a, &row, c->to) : OK;
+    enum status s = a->level >= FEATURE_LEVEL_ACCOUNTS && row.stage == OWNER_LIVES
+                        ? check_stores(a->rows->txn, &row.home)
+                        : OK;
+    if (s == STATUS_CONFLICT) {
+        return apply_refuse(a, REFUSAL_HOME_UNHEARD);
+    }
+    rows_fail(a->rows, s);
+    s = c->to != 0 || row.moves_to != 0 ? plan_move(a, &row, c->to) : OK;
     if (s != OK) {
         return s;
     }

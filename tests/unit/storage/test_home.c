@@ -842,6 +842,28 @@ static void the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person(
     rig_close(&r);
 }
 
+static void a_moved_user_is_removed_only_when_the_old_home_has_reported_since(void)
+{
+    struct rig r;
+    RIG_COMMAND(c, USER_REMOVE, user_remove, Mq__UserRemove, MQ__USER_REMOVE__INIT);
+    RIG_COMMAND(p, STORE_POSITION, store_position, Mq__StorePosition, MQ__STORE_POSITION__INIT);
+    c_user_remove.user = (char *)(uintptr_t) "ada";
+    p_store_position.store = (char *)(uintptr_t) "home";
+    open_two(&r);
+    CHECK_OK(set_home(&r, "copy", 1, "no power"));
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_HOME_UNHEARD);
+    CHECK_OK(tell(&r, "copy", HOME_TELLS, ACCOUNT_ENDED, 1));
+    r.time_ms += 2 * USER_LEFT_MS;
+    c_user_remove.left = true; /* nobody has typed this one */
+    CHECK_OK(rig_run(&r, &p)); /* it is alive, but has not looked at its mail yet */
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_USER_BACK);
+    p_store_position.complete_wall_ms = r.time_ms;
+    CHECK_OK(rig_run(&r, &p));
+    CHECK_OK(rig_run(&r, &c));
+    rig_close(&r);
+}
+
 static enum status tell_home(struct rig *r, Mq__Account account)
 {
     RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
@@ -1427,6 +1449,7 @@ CHECK_MAIN
     RUN(a_user_without_mail_gets_a_home_at_the_own_site_only);
     RUN(an_absent_user_is_not_counted_and_is_raised_when_it_returns);
     RUN(the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person);
+    RUN(a_moved_user_is_removed_only_when_the_old_home_has_reported_since);
     RUN(the_next_home_may_decline_only_a_released_user);
     RUN(the_row_of_an_absent_user_says_where_mail_lacks_its_copy);
     RUN(a_message_that_is_younger_than_the_last_report_has_no_copy);
