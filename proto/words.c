@@ -385,7 +385,7 @@ static const struct problem_row {
     {PROBLEM_TAKEOVER, CAUSE_NO_COPY,
      "%u {user waits|users wait} for this store to become the home. It has no copy of %n",
      "look whether the mail store is mounted. To let this user begin with an empty mailbox, "
-     "save a message for the user on that host with doveadm save -u USER"},
+     "save a message for the user on that host with doveadm save -u USER <FILE"},
     {PROBLEM_ROUTING, CAUSE_NONE,
      "Dovecot does not ask the map, so it serves users who live elsewhere from their copy",
      CONFIGURE},

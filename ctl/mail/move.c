@@ -174,8 +174,8 @@ static void show_user(struct move *m, const struct subject *u, const struct hold
                                              json_count_or_null(!old || lacks > 0, lacks),
                                              "messages_diverged", json_count(x->diverged)));
     if (m->few && u->account != ACCOUNT_OPEN) {
-        screen_line(m->plan->s, "  %s: home %s. The account is %s, and its mail is not counted",
-                    u->user, u->home, words_account(u->account));
+        screen_line(m->plan->s, "  %s: home %s. The account %s, and its mail is not counted",
+                    u->user, u->home, u->account == ACCOUNT_ENDED ? "has ended" : "is absent");
     } else if (m->few || (m->kind == FAILOVER && lacks + x->diverged > 0)) {
         screen_line(m->plan->s,
                     "  %s: home %s. %s lacks %s of %" PRIu64 " messages and %" PRIu64 " of %" PRIu64

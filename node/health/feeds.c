@@ -222,6 +222,7 @@ static void problem(const struct judged *j, const Mq__FeedStatus *s, const Mq__F
         sentence_add(&text, "): %s", words.text);
         return;
     }
+    named &= p->kind != PROBLEM_ABSENT && p->kind != PROBLEM_REPLAY; /* their objects are keys */
     sentence_add(&text, "%s%s%s: %s", named ? text_name(p->object, names[1]) : "",
                  named ? " on " : "", host, words.text);
     if (at->users > 1) {

@@ -80,8 +80,8 @@ static void on_looked(struct job *j)
         request_newcomer(r);
     } else {
         request_refuse(r, STATUS_NOT_FOUND,
-                       "this user has no shard. What to do: check the name; a new user needs "
-                       "clusterctl user assign");
+                       "this user has no shard. What to do: check the name. A new or renamed "
+                       "account appears when it is enabled; if not, use clusterctl user assign");
     }
 }
 
