@@ -267,10 +267,10 @@ static bool has_lost_inbox_alone(struct look *l, bool replaced)
 {
     const struct account_note *n = &l->noted;
     char name[USER_NAME_MAX + 1];
-    bool is_own =
-        look_find_name(l, &l->now.inbox, name)
-            ? strcmp(name, l->dovecot->user) == 0 || (!replaced && look_is_owed(l, &l->now.inbox))
-            : !replaced;
+    bool is_own = look_find_name(l, &l->now.inbox, name)
+                      ? strcmp(name, l->dovecot->user) == 0 ||
+                            (!replaced && look_is_restored(l, &l->now.inbox))
+                      : !replaced;
     bool is_older =
         is_own && !uuid_zero(&l->now.inbox) && made_s(&l->now.inbox) <= made_s(&n->inbox);
     if (n->state != NOTE_LIVES || l->now.state != NOTE_LIVES || l->now.mount != n->mount ||
@@ -403,6 +403,17 @@ bool account_keep_former(struct doveadm_server *s, const struct dsync_order *o)
     bool done = account_rename_want(&l, &o->mailbox.source, WANT_FOR_OPENING);
     look_close(&l);
     return done;
+}
+
+void account_expect_mailbox(struct doveadm_server *s, const struct dsync_order *o)
+{
+    static struct look l;
+    char name[USER_NAME_MAX + 1];
+    look_open(&l, s, o);
+    if (look_find_other_name(&l, &o->mailbox.guid, name)) {
+        look_note_restored(&l, &o->mailbox.guid);
+    }
+    look_close(&l);
 }
 
 bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox)

@@ -35,6 +35,8 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o,
 bool account_prepare(struct doveadm_server *s, const struct dsync_order *o);
 /* Before DSYNC_SETTLE: keeps the copy that a former name may have of o->mailbox.source. */
 bool account_keep_former(struct doveadm_server *s, const struct dsync_order *o);
+/* Before DSYNC_RESTORE: a later look must not take that mailbox for the INBOX of a new person. */
+void account_expect_mailbox(struct doveadm_server *s, const struct dsync_order *o);
 /* For `mailfeed erase`: is the noted mail of s->user still there? The results may be empty. */
 bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct uuid *out_inbox);
 

@@ -3,7 +3,7 @@
  *   [copy] kept_directory/KEPT_ACCOUNTS/USER     the note
  *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID    a link whose text is the last name of this account
  *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID+   two directories have had this GUID
- *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID-H  the name with the hash H came here without it
+ *   [copy] kept_directory/KEPT_ACCOUNTS/.GUID-H  a repair gave it to the name with the hash H
  *
  * The GUID is that of the INBOX. The first line of a note has the numbers of the struct and the
  * GUID. Then come `sign`, the places and `moved`, one on each line. The functions block. */

@@ -216,9 +216,6 @@ bool account_rename_want(struct look *l, const struct uuid *inbox, enum want why
         return why != WANT_FOR_OPENING || !has_copy(l, name, inbox) || want(l, name, inbox);
     }
     bool is_owed = why != WANT_FOR_RUN && !uuid_equal(&l->now.inbox, inbox);
-    if (is_owed) {
-        look_note_owed(l, inbox);
-    }
     bool done = !is_owed || !look_find_other_name(l, inbox, name) ||
                 !look_still_has(l, name, inbox) || want(l, name, inbox);
     (void)glob(look_ended_path(l, "*", inbox, "0", path), GLOB_NOSORT, NULL, &found);

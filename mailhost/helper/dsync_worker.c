@@ -358,6 +358,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_PUSH:
             return run_mailbox(s, o);
         case DSYNC_RESTORE:
+            account_expect_mailbox(s, o);
             return work_folder_restore(s, o, run_mailbox) && work_folder_settle(s, o);
         case DSYNC_LIST:
             return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));

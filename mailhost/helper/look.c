@@ -128,12 +128,12 @@ bool look_has_twin(const struct look *l, const struct uuid *inbox)
     return has_mark(l, inbox, NULL);
 }
 
-bool look_is_owed(const struct look *l, const struct uuid *inbox)
+bool look_is_restored(const struct look *l, const struct uuid *inbox)
 {
     return has_mark(l, inbox, l->dovecot->user);
 }
 
-void look_note_owed(const struct look *l, const struct uuid *inbox)
+void look_note_restored(const struct look *l, const struct uuid *inbox)
 {
     note_mark(l, inbox, l->dovecot->user);
 }

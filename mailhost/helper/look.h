@@ -40,9 +40,9 @@ bool look_still_has(const struct look *l, const char *name, const struct uuid *i
 /* Have two names had this INBOX in different directories, as after a `cp`? Its last name may then
  * be that of another person. */
 bool look_has_twin(const struct look *l, const struct uuid *inbox);
-/* Has the user come here without this INBOX of the former home? A repair may bring it. */
-bool look_is_owed(const struct look *l, const struct uuid *inbox);
-void look_note_owed(const struct look *l, const struct uuid *inbox);
+/* Has a repair given this INBOX to the user, although it has had another name here? */
+bool look_is_restored(const struct look *l, const struct uuid *inbox);
+void look_note_restored(const struct look *l, const struct uuid *inbox);
 void look_note_name(const struct look *l, const struct uuid *inbox);
 
 /* Writes the path of a file in KEPT_ENDED/USER/GUID. */
