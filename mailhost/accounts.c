@@ -52,7 +52,8 @@ enum accounts_work accounts_plan(const struct accounts_facts *f)
         return ACCOUNTS_LOOK;
     }
     if (!f->missing) {
-        return f->reported && (!f->looked || f->outdated || (f->renamed && f->at_home))
+        return f->reported &&
+                       (!f->looked || f->outdated || f->has_come || (f->renamed && f->at_home))
                    ? ACCOUNTS_LOOK
                    : ACCOUNTS_NOTHING;
     }
@@ -138,6 +139,7 @@ static struct accounts_facts facts_of(const struct accounts *a, const struct hom
     if (!f.missing) {
         struct uuid inbox = feed_user_inbox(listed);
         f.reported = listed->inbox_replaced || (listed->loaded && listed->clean_ms != 0);
+        f.has_come = f.at_home && !u->account.was_home;
         f.outdated = !uuid_equal(&inbox, &u->account.visited) ||
                      listed->inbox_replaced != u->account.was_replaced ||
                      uv_now(a->homes->loop) >= u->account.looked_ms + ACCOUNTS_AGAIN_MS;
@@ -216,7 +218,8 @@ static void say_wanted(struct accounts *a, const char *line, uint64_t n)
     const char *directory = strchr(line, '/');
     text_format(user, sizeof(user), "%.*s", (int)(directory - line), line);
     problem_raise(a->homes->problems, PROBLEM_ABSENT, "wanted", clock_wall_ms(&clock_system),
-                  &(struct problem_facts){CAUSE_BEHIND, {directory, user}, {n}});
+                  &(struct problem_facts){
+                      user[0] != '\0' ? CAUSE_BEHIND : CAUSE_UNREAD, {directory, user}, {n}});
 }
 
 static void on_searched(struct accounts *a, struct buffer *names)
@@ -226,7 +229,7 @@ static void on_searched(struct accounts *a, struct buffer *names)
     uint64_t n = 0, wanted_n = 0;
     while ((name = strsep(&rest, "\n")) != NULL && rest != NULL) {
         if (strchr(name, '/') != NULL) {
-            wanted = wanted_n++ == 0 ? name : wanted;
+            wanted = wanted_n++ == 0 || name[0] == '/' ? name : wanted;
         } else if (is_missing(a, roster_find(a->roster, name)) &&
                    feed_config_follows(a->homes->config, name)) {
             one = n++ == 0 ? name : one;
@@ -306,6 +309,8 @@ static void on_looked(struct dsync *d)
         return;
     }
     memcpy(&answer, d->state.data, sizeof(answer));
+    /* The mail of an ended account may have gone to a disabled name on another disk. */
+    bool ends = answer.state == ACCOUNT_ENDED && u->account.found.state != ACCOUNT_ENDED;
     if (u->account.found.state != answer.state) {
         u->account.found_ms = uv_now(d->loop);
     }
@@ -313,13 +318,14 @@ static void on_looked(struct dsync *d)
     if (!a->has_searched && !uuid_equal(&u->account.found.inbox, &answer.inbox)) {
         a->searched = 0; /* the new note shows where to search */
     }
-    if (answer.has_wanted != 0) {
+    if (answer.has_wanted != 0 || ends) {
         accounts_search_soon(a);
     }
     u->account.found = answer;
     u->account.settled_ms = a->question.ended_ms;
     u->account.visited = a->inbox;
     u->account.was_replaced = a->question.replaced;
+    u->account.was_home = a->question.at_home;
     u->account.was_renamed = renames_wait(&a->question.renames);
     u->account.dormant = a->question.dormant;
     u->account.was_sought |=
@@ -369,20 +375,21 @@ static void look(struct accounts *a, struct home_user *u)
     const struct feed_user *listed = roster_find(a->roster, u->name);
     struct accounts_facts f = facts_of(a, u);
     enum accounts_work work = accounts_plan(&f);
-    struct account_question q = {.ended_ms = u->account.ended_ms,
-                                 .reported_ms = f.recorded == ACCOUNT_OPEN && !f.forgotten
-                                                    ? reported_ms(a, listed)
-                                                    : UINT64_MAX,
-                                 .renames = u->account.renames,
-                                 .successor = u->account.successor,
-                                 .dormant = dormant_heirs(a, u),
-                                 .comes = f.takes_over || (f.at_home && u->home.unraised),
-                                 .at_home = f.at_home,
-                                 .forgotten = f.forgotten,
-                                 .replaced = !f.missing && listed->inbox_replaced,
-                                 .home_lives = !f.at_home && home_lives(a, u),
-                                 .only_files = work == ACCOUNTS_LOOK_AT_FILES,
-                                 .asked = f.asked && !f.forgotten};
+    struct account_question q = {
+        .ended_ms = u->account.ended_ms,
+        .reported_ms =
+            f.recorded == ACCOUNT_OPEN && !f.forgotten ? reported_ms(a, listed) : UINT64_MAX,
+        .renames = u->account.renames,
+        .successor = u->account.successor,
+        .dormant = dormant_heirs(a, u),
+        .comes = f.takes_over || (f.at_home && u->home.unraised),
+        .lacks = u->account.uncopied != UNCOPIED_NONE || (f.takes_over && u->account.lags),
+        .at_home = f.at_home,
+        .forgotten = f.forgotten,
+        .replaced = !f.missing && listed->inbox_replaced,
+        .home_lives = !f.at_home && home_lives(a, u),
+        .only_files = work == ACCOUNTS_LOOK_AT_FILES,
+        .asked = f.asked && !f.forgotten};
     bool matters = a->copies || f.recorded != ACCOUNT_OPEN || f.unsettled || f.wakes || f.unasked;
     if (f.unsettled && !f.at_home && !a->is_clear(a, u->name)) {
         list_push_back(&a->later, &u->account.due);
@@ -524,6 +531,7 @@ void accounts_tick(struct accounts *a)
 void accounts_touch(struct accounts *a, struct home_user *u)
 {
     struct accounts_facts f = facts_of(a, u);
+    u->account.was_home &= f.at_home;
     a->recounts |= a->named == u || f.recorded != ACCOUNT_OPEN || u->account.doubted;
     if (f.unsettled || f.missing || (f.looked && f.outdated) || f.recorded != ACCOUNT_OPEN ||
         f.wakes || f.unasked || u->account.is_doubted) {

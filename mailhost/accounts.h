@@ -79,6 +79,7 @@ struct accounts_facts {
     bool missing;   /* the last sweep did not name the user, or Dovecot has told a visit so */
     bool reported;  /* a visit has found the mailboxes, and the INBOX is not replaced */
     bool outdated;  /* the INBOX is another one than at the last look, or that look is old */
+    bool has_come;  /* this store has become the home since the last look */
     bool unsettled; /* an account of this name has ended, and this store may still have its mail */
     bool wakes;     /* the user waits for a raise, and has no order */
     bool forgotten; /* the record has no home of the user, as after `clusterctl user remove` */

@@ -341,8 +341,10 @@ static void failed(struct takeover_user *u, enum takeover_step end, enum status 
              : end == TAKEOVER_UNCHECKED ? "the helper has not looked at the account yet"
              : u->unknown                ? "Dovecot on this host does not know the user"
                                          : why[u->facts.step]);
-    homes_ask(t->homes, u->user->name); /* the user may have been removed */
-    if (end == TAKEOVER_UNCHECKED) {
+    homes_ask(t->homes, u->user->name);             /* the user may have been removed */
+    u->user->account.lags = end == TAKEOVER_BEHIND; /* a former name may have the rest */
+    if (end == TAKEOVER_UNCHECKED ||
+        (end == TAKEOVER_BEHIND && accounts_seek(t->accounts, u->user, u->inbox))) {
         accounts_doubt(t->accounts, u->user);
     }
     u->user->not_before_ms =

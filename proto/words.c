@@ -479,6 +479,9 @@ static const struct problem_row {
      "%n/0, for %n",
      "bring that mail back as MQ-COPY-ABSENT in messages.md says. Then let the copy expire: "
      "rm %n/wanted"},
+    {PROBLEM_ABSENT, CAUSE_UNREAD,
+     "it is not known whether a renamed user lacks mail, because %n cannot be read",
+     "look at %n on that host, and at its disk"},
     {PROBLEM_ORPHANS, CAUSE_NONE,
      "%u mail {directory is|directories are} not copied, because Dovecot knows no such "
      "{account:|accounts; one is} %n",

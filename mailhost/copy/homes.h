@@ -82,11 +82,13 @@ struct home_user {
         struct uuid visited;         /* the INBOX, as the roster had it then */
         bool was_renamed;            /* one of the renames waited at that look */
         uint8_t dormant;             /* in the question of that look */
+        bool was_home;               /* this store has been the home since that look */
         bool was_replaced;           /* the INBOX was replaced at that look */
         struct uuid offered;         /* the INBOX that the home's last run has brought */
         uint64_t offered_ms;         /* the first such run */
         struct uuid sought;          /* accounts_seek() */
         bool was_sought;
+        bool lags;           /* the user waits in a failover, because this copy is behind */
         bool asked;          /* the record has judged the INBOX that this store has found */
         uint64_t awaited_ms; /* a replay last waited for the account then; or 0 */
         bool is_doubted;     /* accounts_doubt() */

@@ -237,7 +237,7 @@ static bool note_user(struct look *l, const struct account_question *q)
     bool moved =
         !uuid_zero(&now->inbox) &&
         (strcmp(now->sign, n->sign) != 0 || now->mount != n->mount || now->identity != n->identity);
-    if (same && !moved && n->absent_ms == 0 && n->at_home == q->at_home) {
+    if (same && !moved && n->absent_ms == 0 && (n->at_home || !q->at_home)) {
         return true;
     }
     if (same && !moved) {
@@ -249,7 +249,7 @@ static bool note_user(struct look *l, const struct account_question *q)
     now->state = NOTE_LIVES;
     now->absent_ms = now->unsure = 0;
     now->unasked = unasked;
-    now->at_home = q->at_home;
+    now->at_home = q->at_home || (same && n->at_home);
     now->moved[0] = '\0';
     now->ended_ms = n->ended_ms;
     if (n->state == NOTE_NONE && account_birth_ms(now->sign) < now_ms) {
@@ -370,7 +370,8 @@ bool account_look(struct doveadm_server *s, const struct dsync_order *o, struct 
         out->inbox = seen->inbox;
     }
     out->lost = l.lost;
-    if (done && q->comes && !uuid_zero(&q->inbox) && !uuid_equal(&out->inbox, &q->inbox)) {
+    if (done && q->comes && !uuid_zero(&q->inbox) &&
+        (q->lacks || !uuid_equal(&out->inbox, &q->inbox))) {
         done = account_rename_want(&l, &q->inbox, WANT_FOR_WAIT);
         out->has_wanted = account_rename_is_wanted(&l, &q->inbox);
     }
@@ -427,6 +428,18 @@ bool account_has_mail(struct doveadm_server *s, char out_path[PATH_MAX], struct 
     return l.noted.state == NOTE_LIVES && access(l.noted.sign, F_OK) == 0;
 }
 
+/* The gate admits this run only when no stranded mail is left. */
+static void note_as_copy(struct look *l)
+{
+    if (l->noted.at_home && flock(l->notes, LOCK_EX) == 0) {
+        account_note_read(l->notes, l->dovecot->user, &l->noted);
+    }
+    if (l->noted.at_home) {
+        l->noted.at_home = false;
+        (void)account_note_write(l->notes, l->dovecot->user, &l->noted);
+    }
+}
+
 /* Most runs have no work here, and do not wait for the lock. */
 bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
 {
@@ -436,6 +449,7 @@ bool account_prepare(struct doveadm_server *s, const struct dsync_order *o)
     bool done = true;
     look_open(&l, s, o);
     account_note_read(l.notes, s->user, &l.noted);
+    note_as_copy(&l);
     bool is_new = !uuid_equal(&l.noted.inbox, inbox) &&
                   (o->formers.names[0][0] != '\0' || look_find_other_name(&l, inbox, name));
     if ((l.noted.state == NOTE_RETIRED || is_new) && account_note_ask_inbox(s, &l.now)) {

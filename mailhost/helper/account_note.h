@@ -33,7 +33,7 @@ struct account_note {
     unsigned mount;      /* account_mount() of `sign` */
     unsigned unasked;    /* as in struct account_answer */
     unsigned unsure;     /* the same */
-    unsigned at_home;    /* this store was the home at the last look */
+    unsigned at_home;    /* this store has been the home, and got no run since */
     struct uuid inbox;   /* zero: the user has no INBOX here */
     char sign[PATH_MAX]; /* a directory that exists as long as the INBOX does */
     unsigned places_n;

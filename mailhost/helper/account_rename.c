@@ -215,9 +215,9 @@ bool account_rename_want(struct look *l, const struct uuid *inbox, enum want why
     if (find_recorded(l, inbox, name)) {
         return why != WANT_FOR_OPENING || !has_copy(l, name, inbox) || want(l, name, inbox);
     }
-    bool is_owed = why != WANT_FOR_RUN && !uuid_equal(&l->now.inbox, inbox);
-    bool done = !is_owed || !look_find_other_name(l, inbox, name) ||
-                !look_still_has(l, name, inbox) || want(l, name, inbox);
+    bool done = why == WANT_FOR_RUN || uuid_equal(&l->now.inbox, inbox) ||
+                !look_find_other_name(l, inbox, name) || !look_still_has(l, name, inbox) ||
+                want(l, name, inbox);
     (void)glob(look_ended_path(l, "*", inbox, "0", path), GLOB_NOSORT, NULL, &found);
     for (size_t i = 0; done && i < found.gl_pathc; i++) {
         const char *former = basename(dirname(dirname(found.gl_pathv[i])));

@@ -97,6 +97,7 @@ struct account_question {
     uint8_t has_left;       /* the record says that the account with `inbox` has left that name */
     uint8_t dormant;        /* bit i: the new name of renames.all[i] is that of an absent account */
     uint8_t comes; /* a failover brings the user here, or the absent account has moved here */
+    uint8_t lacks; /* this store has `inbox`, but not all mail of the user */
     uint8_t at_home;
     uint8_t forgotten;  /* the record has no row of the name */
     uint8_t replaced;   /* a visit has found that the INBOX is gone, or is another one */

@@ -4,10 +4,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <libgen.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/hash.h"
@@ -86,29 +86,32 @@ static void read_ended(struct search *x, const char *kept_directory)
 static int is_read_error(const char *path, int error)
 {
     (void)path;
-    return error != ENOENT;
+    return error != ENOENT && error != ENOTDIR;
 }
 
-/* An account that still has its former name is not listed, because that name has the copy. Returns
- * false if the list may lack a copy. */
-static bool add_wanted(const char *kept_directory, struct sentence *out)
+/* An account that still has its former name is not listed, because that name has the copy. */
+static void add_wanted(const char *kept_directory, struct sentence *out)
 {
     char path[PATH_MAX], user[USER_NAME_MAX];
+    struct stat st;
     glob_t found = {0};
-    text_format(path, sizeof(path), "%s/" KEPT_ENDED "/*/*/0", kept_directory);
+    text_format(path, sizeof(path), "%s/" KEPT_ENDED "/*/*", kept_directory);
     int result = glob(path, 0, is_read_error, &found);
-    bool is_whole = result == 0 || result == GLOB_NOMATCH;
-    for (size_t i = 0; is_whole && i < found.gl_pathc; i++) {
-        const char *ended = dirname(found.gl_pathv[i]);
+    if (result != 0 && result != GLOB_NOMATCH) {
+        sentence_add(out, "%s/" KEPT_ENDED "\n", kept_directory);
+    }
+    for (size_t i = 0; result == 0 && i < found.gl_pathc; i++) {
+        const char *ended = found.gl_pathv[i];
         text_format(path, sizeof(path), "%s/" KEPT_WANTED, ended);
         ssize_t n = readlink(path, user, sizeof(user));
-        is_whole = n > 0 || errno == ENOENT;
-        if (n > 0) {
+        text_format(path, sizeof(path), "%s/0", ended);
+        if (n > 0 && lstat(path, &st) == 0) {
             sentence_add(out, "%.*s%s\n", (int)n, user, ended);
+        } else if (is_read_error(path, errno)) {
+            sentence_add(out, "%s\n", ended);
         }
     }
     globfree(&found);
-    return is_whole;
 }
 
 static void add_names(const struct search *x, const struct layout *l, struct sentence *out)
@@ -146,12 +149,12 @@ bool orphans_list(struct doveadm_server *s, char out[DSYNC_STATE_MAX + 1])
     }
     closedir(d);
     read_ended(&x, s->config->kept_directory);
-    bool is_read = add_wanted(s->config->kept_directory, &names);
+    add_wanted(s->config->kept_directory, &names);
     for (unsigned i = 0; i < x.layouts_n; i++) {
         add_names(&x, &x.layouts[i], &names);
     }
     sentence_add(&names, x.layouts_n > 0 ? ORPHANS_END : "");
     tdestroy(x.noted, free);
     x.noted = NULL;
-    return is_read || doveadm_server_fail(s, DSYNC_FAILED, "cannot read the ended accounts");
+    return true;
 }

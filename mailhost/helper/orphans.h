@@ -12,7 +12,8 @@
 /* DSYNC_ORPHANS. Writes one name on each line, for each mail directory without a note. A user who
  * has had no look yet is among them. ORPHANS_END follows, unless the list is cut, or no note shows
  * where to search. Before the names, each copy with the mark KEPT_WANTED has a line: the text of
- * the mark, and the directory of the ended account, which begins with a slash. */
+ * the mark, and the directory of the ended account, which begins with a slash. A directory that
+ * cannot be read has such a line without the text. */
 bool orphans_list(struct doveadm_server *s, char out[DSYNC_STATE_MAX + 1]);
 
 #endif

@@ -14,6 +14,8 @@ static void an_open_account_gets_a_look_only_after_a_good_visit(void)
     CHECK_EQ(accounts_plan(FACTS(.reported = true, .looked = true, .outdated = true)),
              ACCOUNTS_LOOK);
     CHECK_EQ(accounts_plan(FACTS(.looked = true, .outdated = true)), ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(.reported = true, .looked = true, .has_come = true)),
+             ACCOUNTS_LOOK);
 }
 
 static void each_store_watches_the_files_of_an_absent_account(void)
