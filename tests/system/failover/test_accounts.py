@@ -169,6 +169,11 @@ def saves_held_mail(site, file, user):
     site.dovecot.adm(f"save -u {user}", input=file.read_text())
 
 
+def moves_to_another_disk(user, at):
+    run("cp", "-aT", at.dovecot.home(user), at.dovecot.home(f"new-{user}"))
+    eventually(lambda: shutil.rmtree(at.dovecot.home(user)), equals=None)
+
+
 def ended(site, user):
     return list(site.dovecot.kept.glob(f".ended/{user}/*/0"))
 
@@ -245,7 +250,10 @@ def test_accounts_come_and_go_around_a_fire(sites, beijing, shanghai, cluster, l
     office.all_is_well(at=shanghai)
     shadows.wait_until_replayed(shanghai)
 
-    print("Beijing returns with the mail of all who have left.")
+    print("Beijing returns with the mail of all who have left. The record must still know them.")
+    for user in with_fate("after", "deleted"):
+        refused = cluster.ctl(f"user remove {user} --confirm {user} --reason test", code=None)
+        assert refused.returncode != 0 and "has not reported since" in refused.stderr
     beijing.come_back()
     office.all_is_copied()
     change_accounts("returned", at=shanghai)
@@ -649,10 +657,6 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     def copy_of(user):
         return (shanghai.dovecot.home(user) / "Maildir").stat().st_ino
 
-    def moves_to_another_disk(user, at):
-        run("cp", "-aT", at.dovecot.home(user), at.dovecot.home(f"new-{user}"))
-        eventually(lambda: shutil.rmtree(at.dovecot.home(user)), equals=None)
-
     def imports_wanted_copy(client, former, at):
         [copy] = eventually(lambda: ended(at, former))
         eventually(lambda: f"{copy}, for {client.user}" in cluster.details())
@@ -718,8 +722,7 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     mark = ended(shanghai, before)[0].with_name("wanted")
     mark.rename(f"{mark}.aside")
     mark.touch()  # a mark that cannot be read still counts
-    shanghai.feed.wait_for_sweeps(2)
-    assert "2 copies of an ended account" in cluster.details()
+    eventually(lambda: f"{mark.parent} cannot be read" in cluster.details())
     os.rename(f"{mark}.aside", mark)
     assert not early.logs_in(shanghai)
     office.database.change("UPDATE mailbox SET active = 1 WHERE email = ?", on_leave.user)
@@ -802,6 +805,88 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, fu
     for model in (disabled, renamed):
         office.enables(model)
     office.all_is_well(at=shanghai)
+
+
+@pytest.mark.full_only
+@pytest.mark.seconds(250)
+def test_a_second_fire_keeps_each_former_copy_that_a_user_may_need(sites, beijing, shanghai,
+                                                                   cluster, ledger, full):
+    """Shanghai is the home by a failover. Each account moves to another disk."""
+    def moves(user, at):
+        client = office.disables(user)
+        moves_to_another_disk(user, at)
+        office.wait_until(user, "ended")
+        client.user = f"new-{user}"
+        return client
+
+    def is_kept(user, at):
+        return [copy.with_name("wanted").is_symlink() for copy in ended(at, user)] == [True]
+
+    users = [f"{name}@beijing.test" for name in "unknown paused behind late".split()]
+    unknown, paused, behind, late = users
+    office = Office(sites, ledger, full, [*users, CHEN, *(f"stays{n}@beijing.test" for n in "123")])
+    for setting in ("failover.interval_min 0s", "failover.max_lag 20s"):
+        cluster.change(f"config set {setting}", confirm=setting.split()[0])
+    beijing.burn()
+    office.all_is_well(at=shanghai)
+    beijing.come_back()
+    office.all_is_copied()
+
+    print("A new name that stays disabled has no copy, and status says so.")
+    name = moves(unknown, at=shanghai).user
+    eventually(lambda: name in cluster.findings()["MQ-COPY-ORPHANS"]["text"])
+
+    print("Two new copies have their INBOX, but not all mail. One of these users is disabled.")
+    clients = [moves(user, at=shanghai) for user in (paused, behind)]
+    for client in clients:
+        office.database.add(client.user)
+        ledger.admit(client)
+        sites.wait_until_read_back(client.user)
+        eventually(lambda: (beijing.dovecot.kept / ".accounts" / client.user).exists())
+    copies_again = [shadows.stop_copying(client.user, to=beijing) for client in clients]
+    for client in clients:
+        client.appends(at=shanghai)
+    written = time.time()
+    eventually(lambda: time.time() > written + 40)
+    office.database.disable(clients[0].user)
+    office.wait_until(clients[0].user, "absent")
+    copies_again.append(shadows.stop_copying(late, to=beijing))
+    ledger.client(late).appends(at=shanghai)
+    shanghai.burn()
+    for copy_again in copies_again:
+        copy_again()
+    eventually(lambda: ledger.client(late).logs_in(beijing), seconds=120)
+    eventually(lambda: is_kept(paused, at=beijing) and is_kept(behind, at=beijing))
+    assert not clients[1].logs_in(beijing)
+
+    print("Only Shanghai has the last message of an account that moves after the fire.")
+    client = moves(late, at=beijing)
+    office.database.add(client.user)
+    eventually(lambda: client.reads(at=beijing))
+    shanghai.come_back()
+    eventually(lambda: is_kept(late, at=shanghai), seconds=120)
+
+
+@pytest.mark.full_only
+@pytest.mark.seconds(130)
+def test_a_repair_ends_a_rename_that_the_home_has_never_told(sites, beijing, shanghai, cluster,
+                                                             ledger, full):
+    new = f"new-{ANNA}"
+    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, "stays@beijing.test"])
+    for site in sites:  # the helpers have noted where the mail is
+        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=4)
+    beijing.feed.freeze()
+    office.renames(ANNA, to=new, at=beijing)
+    beijing.burn()
+    eventually(lambda: ledger.client(new).appends(at=shanghai), seconds=120)
+    beijing.come_back()
+    eventually(lambda: cluster.findings()["MQ-COPY-USER"], seconds=120)
+    cluster.change(f"repair {new}", confirm=new)
+    office.all_is_well(at=shanghai)
+    shutil.rmtree(shanghai.dovecot.home(ANNA))
+    shanghai.feed.wait_for_sweeps(2)
+    office.all_is_copied()
+    assert "another person's" not in cluster.screen(f"home show {new}")
 
 
 @pytest.mark.full_only
