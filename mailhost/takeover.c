@@ -157,6 +157,9 @@ static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
                         : m->n_stores == 1 && home->waiting_ms != 0
                             ? home->waiting_ms
                             : m->uidvalidity * UINT64_C(1000);
+    if (home->waiting_ms != 0 && home->waiting_ms < since_ms) {
+        since_ms = home->waiting_ms; /* `here` counts only from its first report of the mailbox */
+    }
     return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
 }
 
