@@ -343,6 +343,12 @@ static void prepare(struct doveadm_server *s, const struct dsync_order *o)
     }
 }
 
+static bool restore(struct doveadm_server *s, const struct dsync_order *o)
+{
+    account_expect_mailbox(s, o);
+    return work_folder_restore(s, o, run_mailbox) && work_folder_settle(s, o);
+}
+
 static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
 {
     struct doveadm_server *s = &w->dovecot;
@@ -358,8 +364,7 @@ static bool carry_out(struct worker *w, struct dsync_order *o, char *text)
         case DSYNC_PUSH:
             return run_mailbox(s, o);
         case DSYNC_RESTORE:
-            account_expect_mailbox(s, o);
-            return work_folder_restore(s, o, run_mailbox) && work_folder_settle(s, o);
+            return restore(s, o);
         case DSYNC_LIST:
             return doveadm_server_run(s, WORDS("mailbox status", STATUS_FIELDS, "*", "*"));
         case DSYNC_OWN:

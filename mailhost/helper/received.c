@@ -104,7 +104,10 @@ bool received_find_ids(struct doveadm_server *s, const char *ids, char *out)
     }
     *out = '\0';
     for (const struct wanted *w = scan->wanted; w < scan->wanted + scan->wanted_n; w++) {
-        out += w->found != RECEIVED_NEVER ? sprintf(out, "%c%s", w->found, w->id) : 0;
+        if (w->found != RECEIVED_NEVER) {
+            *out = (char)w->found;
+            out = stpcpy(out + 1, w->id);
+        }
     }
     return true;
 }
