@@ -157,8 +157,11 @@ static bool is_behind(const struct takeover_user *u, const Mq__Mailbox *m,
                         : m->n_stores == 1 && home->waiting_ms != 0
                             ? home->waiting_ms
                             : m->uidvalidity * UINT64_C(1000);
-    if (home->waiting_ms != 0 && home->waiting_ms < since_ms) {
-        since_ms = home->waiting_ms; /* `here` counts only from its first report of the mailbox */
+    /* `here` counts only from its first report of the mailbox. The home knows an earlier time, but
+     * its mail also waits while a store has not read it back. */
+    bool is_read = here != NULL && here->unread_uid == 0 && home->unread_uid == 0;
+    if (is_read && home->waiting_ms != 0 && home->waiting_ms < since_ms) {
+        since_ms = home->waiting_ms;
     }
     return since_ms != 0 && since_ms < u->takeover->homes->place.lag_before_ms;
 }
