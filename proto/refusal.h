@@ -148,7 +148,7 @@
     X(USER_FENCED, STALE_TOKEN, "the directory has another leader now")                            \
     X(HOME_UNHEARD, CONFLICT,                                                                      \
       "a store has not reported since this user moved, and would serve the old mail again. Wait "  \
-      "until it is back, or use clusterctl store forget. clusterctl store list shows the stores")
+      "until it is back (clusterctl store list). Only if it is retired: clusterctl store forget")
 
 enum refusal {
     REFUSAL_NONE,
