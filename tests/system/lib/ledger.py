@@ -32,7 +32,8 @@ from lib.places import Mailbox, Pipe
 from lib.wait import DEADLINE_SECONDS, PAUSE_SECONDS_MAX
 
 MESSAGE_ID = re.compile(rb"Message-ID: <(\d+@ledger\.test)>")
-FOLDER_IS_GONE = re.compile(r"\[NONEXISTENT]|Mailbox (doesn't exist|was deleted)|is inconsistent")
+FOLDER_IS_GONE = re.compile(r"\[NONEXISTENT]|Mailbox (doesn't exist|was deleted)|is inconsistent"
+                            r"|LOGOUT => socket error")  # imaplib ignores the BYE with the cause
 LIST_REPLY = re.compile(r'\(.*?\) "." "?(.*?)"?')
 REJOIN = "mailquorum-work-rejoin"  # stranded mail passes through this folder on its way home
 OF_OTHERS = ("Shared/", "Public/")  # folders that the user sees, and does not own
