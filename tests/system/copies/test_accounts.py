@@ -24,8 +24,7 @@ def start(sites, ledger, **more):
         ledger.client(user).appends(at=sites.beijing, count=2)
     sites.wait_until_equal(*USERS)
     eventually(sites.cluster.says_all_mail_is_twice)
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), len(USERS))
+    sites.wait_until_noted(*USERS)
 
 
 def remove(sites, *users, account="absent"):

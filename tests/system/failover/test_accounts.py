@@ -311,8 +311,7 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     waiting = users[:5]
     stay = [f"stays{n}@beijing.test" for n in range(4)]
     office = Office(sites, ledger, full, [*users, CHEN, *stay])
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=13)
+    sites.wait_until_noted(*office.names)
     office.disables(archived)
     beijing.dovecot.home(archived).rename(beijing.dovecot.home("archive"))
     office.disables(uncopied)
@@ -404,8 +403,7 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     names = {ANNA: "anna@shanghai.test", BORIS: f"new-{BORIS}"}
     stay = [f"stays{n}@beijing.test" for n in range(3)]
     office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, *stay])
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=6)
+    sites.wait_until_noted(*office.names)
     copy_again = office.gets_uncopied_mail(ANNA)
     anna = office.disables(ANNA)
     office.wait_until(ANNA, "absent")
@@ -418,7 +416,7 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     eventually(lambda: second.appends(at=beijing))
     office.wait_until(ANNA, "open")
     sites.wait_until_equal(ANNA)
-    eventually(lambda: len(list(shanghai.dovecot.kept.glob(".accounts/.????????*"))), equals=7)
+    sites.wait_until_noted(ANNA)
     copy_again = office.gets_uncopied_mail(ANNA)
     office.disables(ANNA)
     office.wait_until(ANNA, "absent")
@@ -487,8 +485,7 @@ def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beij
     users = [name(local) for local in "left right heir leaver dormant gone".split()]
     stay = [name(f"stays{n}") for n in range(4)]
     office = Office(sites, ledger, full, [*users, CHEN, *stay])
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=11)
+    sites.wait_until_noted(*office.names)
     left, right, heir, leaver = map(ledger.client, users[:4])
     dormant, gone = users[4:]
     office.disables(dormant)
@@ -588,8 +585,7 @@ def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shan
     users = [name(local) for local in "left right leaver heir undone twice".split()]
     stay = [name(f"stays{n}") for n in range(3)]
     office = Office(sites, ledger, full, [*users, CHEN, *stay])
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=10)
+    sites.wait_until_noted(*office.names)
     copy_again = office.gets_uncopied_mail(*users)
     left, right, leaver, heir, undone, twice = (office.disables(user) for user in users)
     for user in users:
@@ -670,8 +666,7 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     users = [f"{name}@beijing.test" for name in "before paused after a b c d".split()]
     before, paused, after = users[:3]
     office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, *users])
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=10)
+    sites.wait_until_noted(*office.names)
     anna, boris = map(ledger.forget, (ANNA, BORIS))
     early, on_leave = map(office.disables, (before, paused))
     whole, copies_again = copy_of(BORIS), []
@@ -763,8 +758,7 @@ def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, fu
 
     names = [f"{name}@beijing.test" for name in "disabled deleted renamed".split()]
     office = Office(sites, ledger, full, [*names, CHEN])
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=4)
+    sites.wait_until_noted(*office.names)
     disabled, deleted, renamed = models = [ledger.client(name) for name in names]
     twins = [twin_of(model) for model in models]
     for model in models:
@@ -873,8 +867,7 @@ def test_a_repair_ends_a_rename_that_the_home_has_never_told(sites, beijing, sha
                                                              ledger, full):
     new = f"new-{ANNA}"
     office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, "stays@beijing.test"])
-    for site in sites:  # the helpers have noted where the mail is
-        eventually(lambda: len(list(site.dovecot.kept.glob(".accounts/.????????*"))), equals=4)
+    sites.wait_until_noted(*office.names)
     beijing.feed.freeze()
     office.renames(ANNA, to=new, at=beijing)
     beijing.burn()

@@ -190,6 +190,13 @@ class Sites:
         __tracebackhide__ = True
         eventually(lambda: self.differences(*users), equals=[])
 
+    def wait_until_noted(self, *users):
+        """Both helpers know where the mail is. A copy may have had an INBOX of its own before."""
+        __tracebackhide__ = True
+        for user, site in itertools.product(users, self):
+            [(_, guid)] = site.dovecot.table(f"mailbox status -u {user} guid INBOX")
+            eventually(lambda: guid in (site.dovecot.kept / ".accounts" / user).read_text())
+
     def wait_until_read_back(self, user):
         """Both feeds have read the INBOX. The OK of status may be older than its last message."""
         __tracebackhide__ = True
