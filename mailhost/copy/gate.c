@@ -169,6 +169,15 @@ static struct gate_session *session_of(struct dsync *d)
     return container_of(d, struct gate_session, relay.dsync);
 }
 
+/* The former name may have ended since the start. The helper then finds no copy to wait for, and
+ * its order has no name to take one from. The user would be copied anew. */
+static bool has_missed_rename(struct gate_session *s)
+{
+    struct gate *g = s->gate;
+    struct formers now = g->formers(g, s->user, g->inbox_at_home(g, s->user, s->inbox));
+    return memcmp(now.names, s->relay.dsync.formers.names, sizeof(now.names)) != 0;
+}
+
 static void on_opened(struct dsync *d)
 {
     struct gate_session *s = session_of(d);
@@ -188,7 +197,9 @@ static void on_opened(struct dsync *d)
     m.repair = &repair;
     m.way = s->way;
     m.folder = s->way != MAIL_TO_COPY ? &folder : NULL;
-    if (s->state == GATE_OPENS) {
+    if (s->state == GATE_OPENS && has_missed_rename(s)) {
+        stop_run(s, MAIL_END_FAILED, "the account has just been renamed");
+    } else if (s->state == GATE_OPENS) {
         s->state = GATE_RUNS;
         relay_begin(&s->relay, &m, (struct bytes){0});
     }

@@ -2,6 +2,7 @@
 
 failover/accounts has the same around a fire.
 """
+import contextlib
 import re
 import shutil
 import time
@@ -194,6 +195,31 @@ def without_copy(cluster):
     """How many disabled accounts have mail at one site only, as `status` says."""
     text = cluster.findings().get("MQ-COPY-ABSENT", {"text": "0 disabled"})["text"]
     return int(re.search(r"(\d+) disabled", text)[1])
+
+
+@pytest.mark.seconds(30)
+def test_a_rename_takes_the_copy_although_its_news_overtakes_a_sync(sites, beijing, shanghai,
+                                                                    ledger):
+    def copy_of(user):
+        return (shanghai.dovecot.home(user) / "Maildir").stat().st_ino
+
+    new_name = "married@beijing.test"
+    start(sites, ledger)
+    whole = copy_of(LEFT)
+    with contextlib.ExitStack() as slow:
+        with beijing.feed.looks_wait():
+            with shanghai.feed.looks_wait() as waiting:
+                for site in sites:
+                    site.dovecot.remove_user(LEFT)
+                [looks] = eventually(waiting)
+            beijing.dovecot.home(LEFT).rename(beijing.dovecot.home(new_name))
+            add(sites, new_name)
+            eventually(lambda: shanghai.feed.log().count("waits for the end of its former") > 1)
+            others = set(shanghai.feed.helpers()) - {looks}
+            eventually(slow.enter_context(shanghai.feed.delays("openat", new_name, others)))
+        eventually(lambda: ended(shanghai))
+    sites.wait_until_equal(new_name)
+    assert copy_of(new_name) == whole
 
 
 @pytest.mark.seconds(150)

@@ -4,7 +4,6 @@ The administrator changes the user database, and the directories of the host tha
 No person ever sees another one's mail, and `status` counts only the people who have an account.
 """
 import contextlib
-import fcntl
 import itertools
 import os
 import re
@@ -149,16 +148,6 @@ class Office:
         eventually(lambda: self._tidy() or self.cluster.says_all_mail_is_twice())
         shadows.wait_until_protected(self.cluster)
         eventually(self.sites.stage, equals="armed")
-
-
-@contextlib.contextmanager
-def looks_wait(site):
-    """No look at an account ends meanwhile. Gives a function that says whether one has begun."""
-    notes = os.open(site.dovecot.kept / ".accounts", os.O_RDONLY)
-    fcntl.flock(notes, fcntl.LOCK_EX)
-    yield lambda: re.search(rf"-> FLOCK .*:{os.fstat(notes).st_ino} ",
-                            Path("/proc/locks").read_text())
-    os.close(notes)
 
 
 def held_mail(site):
@@ -316,7 +305,7 @@ def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, sh
     beijing.dovecot.home(archived).rename(beijing.dovecot.home("archive"))
     office.disables(uncopied)
     office.wait_until(uncopied, "absent")
-    with looks_wait(shanghai):  # as after a new disk
+    with shanghai.feed.looks_wait():  # as after a new disk
         shutil.rmtree(shanghai.dovecot.home(uncopied))
         (shanghai.dovecot.kept / ".accounts" / uncopied).unlink()
     left_over = lab.dir / "left-over"  # release 1.0.0 kept the copy of a removed account
@@ -522,8 +511,8 @@ def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beij
     copy_again = office.gets_uncopied_mail(left.user)
     old_name, ousted = left.user, stay[0]
     before = set(left.accepted)
-    with looks_wait(shanghai):  # so it takes no mail for the new name
-        with looks_wait(beijing):
+    with shanghai.feed.looks_wait():  # so it takes no mail for the new name
+        with beijing.feed.looks_wait():
             office.deletes(ousted, at=beijing)
             office.renames(old_name, to=ousted, at=beijing)
             deliver(left)
@@ -630,7 +619,7 @@ def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shan
     eventually(lambda: new.appends(at=shanghai))
     office.wait_until(name("left"), "ended")
     with contextlib.ExitStack() as crash:
-        with looks_wait(beijing) as has_begun:  # until strace is there
+        with beijing.feed.looks_wait() as has_begun:  # until strace is there
             beijing.come_back()
             eventually(has_begun)
             renames = crash.enter_context(beijing.feed.crashes_in("renameat", new.user, at="exit"))

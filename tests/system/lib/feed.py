@@ -3,9 +3,11 @@
 Each start of the Dovecot runs `mailfeed configure` first.
 """
 import contextlib
+import fcntl
 import itertools
 import os
 import re
+from pathlib import Path
 
 from lib.cluster import ini
 from lib.lab import Process, run
@@ -73,30 +75,46 @@ class Feed(Process):
         """Sends kill -9 to the feed alone. Its helper must notice that by itself."""
         self.kill(children=False)
 
-    @contextlib.contextmanager
-    def crashes_in(self, call, name, at="enter", of_helper=True):
-        """Each such call with this name or directory waits 5 s at its "enter" or "exit".
-
-        Gives a function that counts the calls which have begun. At the end all processes get
-        kill -9, and the feed starts again.
-        """
+    def helpers(self):
+        """Returns the ids of all processes below the feed."""
         def below(pid):
             children = run("pgrep", "-P", pid, code=None).stdout.split()
             return [each for child in children for each in (child, *below(child))]
+        return below(self.pid)
 
+    @contextlib.contextmanager
+    def delays(self, call, name, pids, at="enter"):
+        """Each such call with this name or directory waits 5 s at its "enter" or "exit".
+
+        Gives a function that counts the calls which have begun.
+        """
         strace, calls = Process(self.lab, "strace"), f"/^{call}"
         strace.spawn("strace", "-f", "--quiet=exit", "-P", name, "-e", f"trace={calls}",
-                     "--signal=none", "-e", f"inject={calls}:delay_{at}=5s",
-                     "-p", ",".join(below(self.pid)) if of_helper else self.pid)
+                     "--signal=none", "-e", f"inject={calls}:delay_{at}=5s", "-p", ",".join(pids))
         try:
             eventually(lambda: "attached" in strace.log())
             yield lambda: strace.log().count(f"{call}(")
-            self.freeze()
-            run("kill", "-9", *below(self.pid), code=None)
         finally:
             strace.kill()
+
+    @contextlib.contextmanager
+    def crashes_in(self, call, name, at="enter", of_helper=True):
+        """As delays(). At the end all processes get kill -9, and the feed starts again."""
+        with self.delays(call, name, self.helpers() if of_helper else [str(self.pid)], at) as calls:
+            yield calls
+            self.freeze()
+            run("kill", "-9", *self.helpers(), code=None)
         self.kill()
         self.start()
+
+    @contextlib.contextmanager
+    def looks_wait(self):
+        """No look at an account ends meanwhile. Gives a function that lists the waiting helpers."""
+        notes = os.open(self.dovecot.kept / ".accounts", os.O_RDONLY)
+        fcntl.flock(notes, fcntl.LOCK_EX)
+        yield lambda: re.findall(rf"-> FLOCK .* (\d+) \S+:{os.fstat(notes).st_ino} ",
+                                 Path("/proc/locks").read_text())
+        os.close(notes)
 
     @property
     def notes(self):
