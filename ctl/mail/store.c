@@ -47,9 +47,9 @@ static enum status add(struct ctl *c, struct store_sums *s, const Mq__LayoutShar
     return OK;
 }
 
-static enum status fetch_shard(struct ctl *c, const Mq__LayoutShard *shard, void *arg)
+enum status store_sums_add_shard(struct ctl *c, const Mq__LayoutShard *shard, void *sums)
 {
-    struct store_sums *out_s = arg;
+    struct store_sums *out_s = sums;
     Mq__QueryStores body = MQ__QUERY_STORES__INIT;
     Mq__Query query = QUERY_OF(STORES, stores, &body);
     struct pages p = {.c = c, .shard = shard->shard, .query = &query};
@@ -71,7 +71,7 @@ static enum status fetch_shard(struct ctl *c, const Mq__LayoutShard *shard, void
 enum status store_sums_fetch(struct ctl *c, bool names, struct store_sums *out_s)
 {
     *out_s = (struct store_sums){.names = names};
-    return ctl_each_shard(c, fetch_shard, out_s);
+    return ctl_each_shard(c, store_sums_add_shard, out_s);
 }
 
 struct store_sum store_sums_of(const struct store_sums *s, const char *store)

@@ -27,6 +27,8 @@ struct store_sums {
 /* Reads the rows of every shard. names: include the names that hold no mail. Free with
  * store_sums_free() after any result. Fails with TOO_BIG above STORES_LISTED_MAX rows. */
 enum status store_sums_fetch(struct ctl *c, bool names, struct store_sums *out_s);
+/* The same for one shard. sums: a struct store_sums that was zeroed once. */
+enum status store_sums_add_shard(struct ctl *c, const Mq__LayoutShard *shard, void *sums);
 /* The homes, mailboxes, messages and bytes of one store, over all shards. complete_ms is the
  * earliest of the shards in which the store has mailboxes; 0: unknown. */
 struct store_sum store_sums_of(const struct store_sums *s, const char *store);

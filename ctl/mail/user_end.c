@@ -11,6 +11,7 @@
 
 #include "ctl/client/burst.h"
 #include "ctl/client/plan.h"
+#include "ctl/mail/store.h"
 #include "ctl/mail/user.h"
 #include "proto/states.h"
 
@@ -24,6 +25,7 @@ struct leaver {
 
 struct removal {
     struct plan *plan;
+    struct store_sums stores;
     struct buffer list; /* of struct leaver */
     size_t n;
     uint64_t mailboxes, messages;
@@ -62,6 +64,19 @@ static enum status take_shard(void *arg, size_t i, Mq__QueryResult *result)
     return shard_in(r->plan->c, result, &leaver_at(r, i)->shard);
 }
 
+/* The shard refuses such a user, too. But the plan can name the store, and then removes nobody. */
+static const char *find_unheard_store(const struct removal *r, shard_id shard, const Mq__Home *home)
+{
+    for (unsigned i = 0; home != NULL && home->generation > 1 && i < r->stores.n; i++) {
+        const struct store_sum *x = &r->stores.of[i];
+        if (x->shard == shard && x->complete_ms < home->since_ms &&
+            strcmp(x->store, home->store) != 0) {
+            return x->store;
+        }
+    }
+    return NULL;
+}
+
 static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
 {
     struct removal *r = arg;
@@ -73,6 +88,7 @@ static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
     const Mq__Home *home = found ? result->holdings[0]->home : NULL;
     bool is_absent = home != NULL && home->account == ACCOUNT_ABSENT;
     bool lacks_copy = home != NULL && home->uncopied != UNCOPIED_NONE;
+    const char *unheard = find_unheard_store(r, leaver_at(r, i)->shard, home);
     mq__query_result__free_unpacked(result, NULL);
     if (lacks_copy) { /* without the row, `status` would be OK and the shadows would go */
         return ctl_refuse(
@@ -81,6 +97,13 @@ static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
             "it until it is copied, and try again. While its home is up, you may remove its "
             "directory there instead",
             user);
+    }
+    if (unheard != NULL) {
+        return ctl_refuse(
+            r->plan->c, STATUS_CONFLICT,
+            "%s has not reported since %s moved, and would serve the old mail again. "
+            "Wait until it is back. Only if it is retired: clusterctl store forget %s",
+            unheard, user, unheard);
     }
     if (i < PLAN_LINES && is_absent) {
         screen_line(r->plan->s, "  %s: absent, and its mail is not counted", user);
@@ -92,7 +115,19 @@ static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
     return found ? OK : ctl_refuse(r->plan->c, STATUS_INTERNAL, "the node's answer cannot be read");
 }
 
-/* Reads the shard of each user, and then the mail. */
+/* A shard that has none of the users may be down. */
+static enum status read_stores(struct ctl *c, const Mq__LayoutShard *shard, void *arg)
+{
+    struct removal *r = arg;
+    for (size_t i = 0; i < r->n; i++) {
+        if (leaver_at(r, i)->shard == shard->shard) {
+            return store_sums_add_shard(c, shard, &r->stores);
+        }
+    }
+    return OK;
+}
+
+/* Reads the shard of each user, its stores, and then the mail. */
 static enum status read_users(struct removal *r)
 {
     Mq__QueryUser user = MQ__QUERY_USER__INIT;
@@ -106,6 +141,7 @@ static enum status read_users(struct removal *r)
         (void)burst_add(&shards, user.user, SHARD_DIRECTORY, &for_shard.base);
     }
     mail.status = burst_end(&shards);
+    mail.status = mail.status == OK ? ctl_each_shard(mail.c, read_stores, r) : mail.status;
     for (size_t i = 0; mail.status == OK && i < r->n; i++) {
         holdings.user = leaver_at(r, i)->name;
         (void)burst_add(&mail, holdings.user, leaver_at(r, i)->shard, &for_mail.base);
@@ -193,6 +229,7 @@ enum status run_user_remove(struct ctl *c)
     struct removal r = {0};
     enum status s = plan_run(c, &ops, &r);
     buffer_deinit(&r.list);
+    store_sums_free(&r.stores);
     return s;
 }
 

@@ -241,8 +241,9 @@ def test_accounts_come_and_go_around_a_fire(sites, beijing, shanghai, cluster, l
 
     print("Beijing returns with the mail of all who have left. The record must still know them.")
     for user in with_fate("after", "deleted"):
-        refused = cluster.ctl(f"user remove {user} --confirm {user} --reason test", code=None)
-        assert refused.returncode != 0 and "has not reported since" in refused.stderr
+        for how in ("--plan", f"--confirm {user} --reason test"):
+            refused = cluster.ctl(f"user remove {user} {how}", code=None)
+            assert refused.returncode != 0 and "beijing has not reported since" in refused.stderr
     beijing.come_back()
     office.all_is_copied()
     change_accounts("returned", at=shanghai)
