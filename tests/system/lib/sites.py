@@ -194,8 +194,8 @@ class Sites:
         """Both helpers know where the mail is. A copy may have had an INBOX of its own before."""
         __tracebackhide__ = True
         for user, site in itertools.product(users, self):
-            [(_, guid)] = site.dovecot.table(f"mailbox status -u {user} guid INBOX")
-            eventually(lambda: guid in (site.dovecot.kept / ".accounts" / user).read_text())
+            eventually(lambda: site.dovecot.table(f"mailbox status -u {user} guid INBOX")[0][1]
+                       in (site.dovecot.kept / ".accounts" / user).read_text())
 
     def wait_until_read_back(self, user):
         """Both feeds have read the INBOX. The OK of status may be older than its last message."""
