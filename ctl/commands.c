@@ -475,9 +475,9 @@ const struct command commands[] = {
      .text = "Use this for a mistyped name, or for an account that has ended. The mailboxes and "
              "dictionary entries of the user go out of the record; the mail itself is not touched. "
              "If a mail host still has the user or the mail, it reports the user again, as a new "
-             "one. The home does not move. If it was moved before, clusterctl status -v asks you "
-             "to confirm it. The command refuses a moved user until each store has reported since "
-             "the move.\n\n"
+             "one. The home does not move. If it is at another site and Dovecot knows the user, "
+             "clusterctl status -v asks you to confirm it. The command refuses a moved user until "
+             "each store has reported since the move.\n\n"
              "A user whose mail was deleted everywhere is removed without this command, after 30 "
              "days. USER may be a pattern, as for user list. With - the command reads names from "
              "standard input, one on each line.",

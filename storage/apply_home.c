@@ -5,7 +5,8 @@
  *            feed knows another home, which the record has forgotten. In the mode `manual` no mail
  *            arrives without a home, so such a store also asks for users who have no mailbox.
  *            A new name begins at another store if only that one has its mail, or if that one
- *            has taken over the users of the site
+ *            has taken over the users of the site. After `user remove` the home of an absent or
+ *            ended account begins again wherever it is, because the copy must learn of the end
  *   lead     the home leads each mailbox that it has, however long it is silent (apply_store.c)
  *   set      an administrator names the next home, of one user or of all users of a store. Nothing
  *            else changes yet
@@ -535,8 +536,8 @@ static void claim(struct apply *a, struct bytes user, struct owner_row *owner, u
         apply_home_begin(a, user, store, 0);
     } else if (other != 0 && other != store) {
         begin_elsewhere(a, user, owner, other);
-    } else if (!is_due && x->is_alone && owner->home.store == 0 && owner->home.next == 0 &&
-               stands_in(a, owner, store, c->store)) {
+    } else if (!is_due && owner->home.store == 0 && owner->home.next == 0 &&
+               (c->account != NULL || (x->is_alone && stands_in(a, owner, store, c->store)))) {
         begin_elsewhere(a, user, owner, store);
     }
 }

@@ -194,16 +194,14 @@ enum status run_home_show(struct ctl *c)
     }
     store_ages_free(&ages);
     fill(s, &u);
-    screen_summary(s,
-                   u.home[0] != '\0'
-                       ? "%.200s has the home %.250s"
-                       : "%.200s has no home yet: no store at the user's site has reported "
-                         "any mail",
+    screen_summary(s, u.home[0] != '\0' ? "%.200s has the home %.250s" : "%.200s has no home yet",
                    u.user, u.home);
     if (u.home[0] == '\0' && u.next[0] == '\0') {
-        screen_note(s, "if the user's site is lost: clusterctl failover --user %s --to %s --plan",
-                    text_word(u.user, "USER"),
-                    u.stores == 1 ? text_word(u.of[0].store, "STORE") : "STORE");
+        screen_line(s, "a new user gets a home when a store at the user's site reports mail");
+        screen_note(s, "if the user has moved before: clusterctl status -v names the home");
+        screen_note(s,
+                    "if the user's site is lost: clusterctl failover --user %s --to STORE --plan",
+                    text_word(u.user, "USER"));
     }
     if (u.account != ACCOUNT_OPEN) {
         screen_line(s, u.account == ACCOUNT_ABSENT

@@ -197,6 +197,36 @@ def without_copy(cluster):
     return int(re.search(r"(\d+) disabled", text)[1])
 
 
+@pytest.mark.seconds(45)
+def test_a_removed_account_ends_at_a_home_of_another_site(sites, beijing, shanghai, cluster,
+                                                          ledger):
+    """One account is disabled before `user remove`. The record has not seen the other one go."""
+    disabled, hasty = users = USERS[:2]
+    start(sites, ledger)
+    cluster.ctl("switchover beijing --old-host-is-off test --confirm beijing --reason test")
+    remove(sites, disabled)
+    eventually(lambda: cluster.ctl(f"user remove {disabled} --confirm {disabled} --reason test"))
+    eventually(lambda: cluster.home_of(disabled), equals="shanghai")
+    wait_until(sites, disabled, "absent")
+    shanghai.feed.stop()
+    for site in sites:
+        site.dovecot.remove_user(hasty)
+    cluster.change(f"user remove {hasty}", confirm=hasty)
+    for user in users:
+        eventually(lambda: shutil.rmtree(shanghai.dovecot.home(user)), equals=None)
+        ledger.forget(user)
+    shanghai.feed.start()
+    eventually(lambda: {path.parts[-3] for path in ended(beijing)}, equals=set(users))
+
+    print("New people get the names, and no command is needed.")
+    add(sites, *users)
+    for new in map(ledger.client, users):
+        eventually(lambda: new.appends(at=shanghai))
+        eventually(lambda: set(new.reads(at=beijing)), equals=new.accepted)
+    eventually(cluster.says_all_mail_is_twice)
+    assert "MQ-HOME-UNCONFIRMED" not in cluster.findings()
+
+
 @pytest.mark.seconds(30)
 def test_a_rename_takes_the_copy_although_its_news_overtakes_a_sync(sites, beijing, shanghai,
                                                                     ledger):

@@ -842,6 +842,19 @@ static void the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person(
     rig_close(&r);
 }
 
+static void a_removed_account_without_a_name_begins_again_at_a_home_of_another_site(void)
+{
+    struct rig r;
+    open_home(&r);
+    speak(&r, "copy");
+    CHECK_OK(tell(&r, "copy", HOME_BEGINS, ACCOUNT_ENDED, 1));
+    CHECK_STR_EQ(home(&r), "copy 1 > copy");
+    speak(&r, "home");
+    CHECK_OK(tell(&r, "home", HOME_BEGINS, ACCOUNT_ENDED, 1));
+    CHECK_STR_EQ(home(&r), "copy 1 > copy");
+    rig_close(&r);
+}
+
 static void a_moved_user_is_removed_only_when_the_old_home_has_reported_since(void)
 {
     struct rig r;
@@ -1449,6 +1462,7 @@ CHECK_MAIN
     RUN(a_user_without_mail_gets_a_home_at_the_own_site_only);
     RUN(an_absent_user_is_not_counted_and_is_raised_when_it_returns);
     RUN(the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person);
+    RUN(a_removed_account_without_a_name_begins_again_at_a_home_of_another_site);
     RUN(a_moved_user_is_removed_only_when_the_old_home_has_reported_since);
     RUN(the_next_home_may_decline_only_a_released_user);
     RUN(the_row_of_an_absent_user_says_where_mail_lacks_its_copy);
