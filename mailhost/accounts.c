@@ -47,7 +47,7 @@ enum accounts_work accounts_plan(const struct accounts_facts *f)
                    : ACCOUNTS_NOTHING;
     }
     if (f->unsettled || accounts_must_tell(f) || f->missing != was_missing ||
-        f->found == ACCOUNT_ENDED || f->renamed != f->was_renamed || f->heirs_differ ||
+        f->found == ACCOUNT_ENDED || f->renamed != f->was_renamed || f->holds_differ ||
         accounts_must_ask(f) || (f->unasked && f->asked)) {
         return ACCOUNTS_LOOK;
     }
@@ -116,6 +116,16 @@ static uint8_t dormant_heirs(const struct accounts *a, const struct home_user *u
     return bits;
 }
 
+static enum old_home old_home(const struct accounts *a, const struct home_user *u)
+{
+    if (!a->copies || u->account.ended_ms == 0 || u->account.moved_ms == 0 || !is_at_home(a, u)) {
+        return OLD_HOME_HEARD;
+    }
+    return a->homes->watch.whole_ms == 0                                      ? OLD_HOME_UNKNOWN
+           : a->homes->times[TIMES_PARTNER].complete_ms < u->account.moved_ms ? OLD_HOME_AWAY
+                                                                              : OLD_HOME_HEARD;
+}
+
 static struct accounts_facts facts_of(const struct accounts *a, const struct home_user *u)
 {
     const struct feed_user *listed = roster_find(a->roster, u->name);
@@ -128,7 +138,8 @@ static struct accounts_facts facts_of(const struct accounts *a, const struct hom
         .has_mail = !uuid_zero(&u->account.found.inbox) || renames_wait(&u->account.found.renames),
         .renamed = renames_wait(&u->account.renames),
         .was_renamed = u->account.was_renamed,
-        .heirs_differ = dormant_heirs(a, u) != u->account.dormant,
+        .holds_differ =
+            dormant_heirs(a, u) != u->account.dormant || old_home(a, u) != u->account.old_home,
         .has_news = has_news(a, u),
         .unasked = u->account.found.unasked != 0,
         .asked = u->account.asked || (is_at_home(a, u) && !u->home.unraised),
@@ -328,6 +339,7 @@ static void on_looked(struct dsync *d)
     u->account.was_home = a->question.at_home;
     u->account.was_renamed = renames_wait(&a->question.renames);
     u->account.dormant = a->question.dormant;
+    u->account.old_home = a->question.old_home;
     u->account.was_sought |=
         uuid_equal(&a->question.inbox, &u->account.sought) && answer.awaited == 0;
     u->account.looked_ms = uv_now(d->loop);
@@ -382,6 +394,7 @@ static void look(struct accounts *a, struct home_user *u)
         .renames = u->account.renames,
         .successor = u->account.successor,
         .dormant = dormant_heirs(a, u),
+        .old_home = (uint8_t)old_home(a, u),
         .comes = f.takes_over || (f.at_home && u->home.unraised),
         .lacks = u->account.uncopied != UNCOPIED_NONE || (f.takes_over && u->account.lags),
         .at_home = f.at_home,

@@ -86,7 +86,7 @@ struct accounts_facts {
     bool has_mail;  /* at the last look; perhaps in a directory that waits for its new name */
     bool renamed;   /* the record says that a renamed directory waits for its new name */
     bool was_renamed;  /* it said so at the last look */
-    bool heirs_differ; /* a new name was disabled or enabled since the last look */
+    bool holds_differ; /* since the last look, a reason to keep an ended copy has come or gone */
     bool has_news;     /* the record lacks something else that the last look has found */
     bool unasked;      /* this store has found old mail under the name (struct account_answer) */
     bool asked;        /* the record has judged that mail */

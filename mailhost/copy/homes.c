@@ -491,6 +491,7 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     u->account.recorded = row->account < ACCOUNTS ? (enum account_state)row->account : ACCOUNT_OPEN;
     u->account.ended_ms = row->ended_ms;
     u->account.unsure_ms = row->unsure_ms;
+    u->account.moved_ms = row->generation > 1 ? row->since_ms : 0;
     if (row->ended_ms > h->reused_ms && (row->account != ACCOUNT_ENDED || row->unsure_ms != 0)) {
         h->reused_ms = row->ended_ms;
     }

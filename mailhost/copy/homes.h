@@ -66,8 +66,9 @@ struct home_user {
     uint64_t reclaim_ms; /* for mailhost/reclaim.h: the next try */
     unsigned failures;
     struct {                         /* for mailhost/accounts.h */
-        enum account_state recorded; /* these nine are as in the record */
+        enum account_state recorded; /* these ten are as in the record */
         uint64_t ended_ms, unsure_ms;
+        uint64_t moved_ms; /* to this home; 0: it is the first one */
         uint32_t absences;
         struct uuid inbox, successor;
         enum uncopied uncopied;
@@ -81,7 +82,7 @@ struct home_user {
         uint64_t settled_ms;         /* ended_ms at that look */
         struct uuid visited;         /* the INBOX, as the roster had it then */
         bool was_renamed;            /* one of the renames waited at that look */
-        uint8_t dormant;             /* in the question of that look */
+        uint8_t dormant, old_home;   /* in the question of that look */
         bool was_home;               /* this store has been the home since that look */
         bool was_replaced;           /* the INBOX was replaced at that look */
         struct uuid offered;         /* the INBOX that the home's last run has brought */

@@ -306,7 +306,8 @@ static void judge_rename(const struct look *l, bool at_home, int ended, struct a
 }
 
 /* A disabled account may get its new name years later, so no copy of the name expires meanwhile.
- * Its own copy also waits while the new name is disabled. Then the retention begins anew. */
+ * Its own copy also waits while the new name is disabled. A lost home may have had the mail in a
+ * directory without a copy, so all wait for that store, too. Then the retention begins anew. */
 struct renames account_rename_list(const struct look *l, const struct account_question *q)
 {
     char path[PATH_MAX];
@@ -320,9 +321,10 @@ struct renames account_rename_list(const struct look *l, const struct account_qu
         account_note_read(ended, KEPT_ENDED_NOTE, &n);
         const struct rename *x = renames_find(&q->renames, &n.inbox);
         bool is_dormant = x != NULL && (q->dormant >> (x - q->renames.all) & 1u) != 0;
-        if (!q->forgotten && (renames_wait(&q->renames) || is_dormant)) {
+        if (!q->forgotten &&
+            (renames_wait(&q->renames) || is_dormant || q->old_home == OLD_HOME_AWAY)) {
             (void)mknodat(ended, KEPT_HELD, S_IFREG | 0600, 0);
-        } else if (!q->forgotten) {
+        } else if (!q->forgotten && q->old_home == OLD_HOME_HEARD) {
             (void)unlinkat(ended, KEPT_HELD, 0);
         }
         if (strlen(e->d_name) < UUID_TEXT_SIZE) { /* it has not stepped aside */

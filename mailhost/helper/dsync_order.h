@@ -88,6 +88,9 @@ struct formers {
     uint8_t is_early; /* the feed has not read the record since the first run with this INBOX */
 };
 
+/* Has the store that this name has come from reported since? */
+enum old_home { OLD_HOME_HEARD, OLD_HOME_AWAY, OLD_HOME_UNKNOWN };
+
 struct account_question {
     uint64_t ended_ms;      /* as the record has it */
     uint64_t reported_ms;   /* wall clock. The record has all messages up to then; 0: not known */
@@ -96,6 +99,7 @@ struct account_question {
     struct uuid inbox;      /* the user may have had it under another name; or zero */
     uint8_t has_left;       /* the record says that the account with `inbox` has left that name */
     uint8_t dormant;        /* bit i: the new name of renames.all[i] is that of an absent account */
+    uint8_t old_home;       /* enum old_home */
     uint8_t comes; /* a failover brings the user here, or the absent account has moved here */
     uint8_t lacks; /* this store has `inbox`, but not all mail of the user */
     uint8_t at_home;

@@ -650,6 +650,9 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
         run("cp", "-a", copy / "Maildir", old_mail)
         shanghai.dovecot.adm(f"import -u {client.user} {at.dovecot.format}:{old_mail} Old all")
         assert client.accepted <= set(client.reads(at=shanghai))
+        return copy
+
+    def lets_expire(copy):
         copy.with_name("wanted").unlink()
         eventually(lambda: str(copy) not in cluster.details())
 
@@ -698,11 +701,11 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
         assert eventually(lambda: [ledger.client(user).reads(at=shanghai)]) == [[]]
     eventually(lambda: "2 copies of an ended account" in cluster.details())
 
-    print("The former copies outlast the retention, and status names each until it is imported.")
+    print("All former copies outlast the retention, and status names each wanted one.")
+    eventually(lambda: ended(shanghai, ANNA)[0].with_name("held").exists())
     shanghai.feed.crash()
     shanghai.feed.settings["copy.retention"] = "2s"
     shanghai.feed.start()
-    eventually(lambda: not ended(shanghai, ANNA))
     eventually(lambda: "2 copies of an ended account" in cluster.details())
     mark = ended(shanghai, before)[0].with_name("wanted")
     mark.rename(f"{mark}.aside")
@@ -714,8 +717,9 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     for client, former in ((early, before), (on_leave, paused)):
         shanghai.dovecot.adm(f"save -u {client.user}", input="Subject: welcome\n\nhello\n")
         eventually(lambda: client.logs_in(shanghai), seconds=120)
-        imports_wanted_copy(client, former, at=shanghai)
-    eventually(lambda: not ended(shanghai, before))
+        copy = imports_wanted_copy(client, former, at=shanghai)
+        if client is early:
+            lets_expire(copy)
 
     print("Another account moves after the fire. Only Beijing has its last message.")
     eventually(lambda: ledger.client(after).logs_in(shanghai))
@@ -725,8 +729,16 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     late.user = f"new-{after}"
     office.database.add(late.user)
     eventually(lambda: late.reads(at=shanghai))
+    assert ended(shanghai, ANNA) and ended(shanghai, before)
+
+    print("Beijing returns. Only the wanted copy stays.")
     beijing.come_back()
-    imports_wanted_copy(late, after, at=beijing)
+    eventually(lambda: not ended(shanghai, ANNA) and not ended(shanghai, before), seconds=120)
+    eventually(lambda: not copy.with_name("held").exists())
+    shanghai.feed.wait_for_sweeps(2)
+    assert copy.exists()
+    lets_expire(copy)
+    lets_expire(imports_wanted_copy(late, after, at=beijing))
 
     print("A repair gives the opened users their own INBOX back. That is no new person.")
     for user in (early.user, on_leave.user):
