@@ -57,18 +57,19 @@ static struct home_user *find_user(struct replay *r, const char *address)
 /* A stored message follows each rename of its account, as far as the new names are enabled.
  * The note of a replay no longer has the time of the first delivery. So after a restart the checks
  * follow the renames from the time of arrival. */
-static void find_owner(struct replay *r, struct note *n, uint64_t arrived_ms)
+static void find_owner(struct replay *r, const struct shadow *shadow, struct note *n)
 {
     if (n->keeps_user) {
         return;
     }
     struct home_user *u = n->named = n->named != NULL ? n->named : find_user(r, n->address);
-    uint64_t stored_ms = n->outcome == OUTCOME_STORED     ? n->at_ms
-                         : n->outcome == OUTCOME_REPLAYED ? arrived_ms
-                                                          : 0;
-    const struct rename *x = u != NULL && stored_ms != 0 && stored_ms >= u->account.unsure_ms
-                                 ? renames_find_at(&u->account.renames, stored_ms)
-                                 : NULL;
+    const struct rename *x = NULL;
+    if (u != NULL && (n->outcome == OUTCOME_STORED || n->outcome == OUTCOME_REPLAYED)) {
+        x = replay_find_rename(
+            shadow, n->outcome == OUTCOME_STORED ? n->at_ms : shadow->since_ms, &u->account.renames,
+            u->account.unsure_ms,
+            u->account.recorded == ACCOUNT_ENDED ? u->account.ended_ms : UINT64_MAX);
+    }
     n->renamed_ms = 0;
     n->awaits_name = false;
     while (x != NULL) {
@@ -154,7 +155,7 @@ uint64_t replay_counted_ms(struct replay *r, struct shadow *x)
     learn_domains(r, x);
     for (struct note *n = x->notes; n < x->notes + x->notes_n; n++) {
         if (n->outcome != OUTCOME_SENT && n->outcome != OUTCOME_BOUNCED) {
-            find_owner(r, n, x->since_ms);
+            find_owner(r, x, n);
             uint64_t named_ms = counted_ms_of(r, n, n->named),
                      user_ms = counted_ms_of(r, n, n->user);
             ms = named_ms > ms ? named_ms : ms;
@@ -211,7 +212,7 @@ static enum replay_step step_of(struct replay *r, const struct shadow *x, struct
     if (!n->in_file) {
         return REPLAY_SKIP;
     }
-    find_owner(r, n, x->since_ms);
+    find_owner(r, x, n);
     const struct home_user *u = n->user;
     bool is_delivered = n->outcome > OUTCOME_DEFERRED || !shadow_waits(x);
     enum replay_step again =
@@ -482,6 +483,9 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
         x->users--;
         for (struct note *n = x->notes; n < x->notes + x->notes_n && !r->canceled; n++) {
             enum replay_step step = n->user == l->user ? step_of(r, x, n) : REPLAY_SKIP;
+            if (step == REPLAY_LOOK && is_stale) {
+                x->again_ms = now_ms(r) + REPLAY_REST_MS; /* the other users go on */
+            }
             if (step == REPLAY_LOOK && !(is_stale && n->outcome == OUTCOME_STORED)) {
                 n->looks = (uint8_t)(whole ? REPLAY_LOOKS : n->looks + 1u);
             } else if (step == REPLAY_CHECK) {
@@ -497,7 +501,7 @@ static void end_look(struct replay_looker *l, bool whole, struct bytes found)
         }
     }
     buffer_clear(&l->shadows);
-    l->again_ms = whole && !is_stale ? 0 : now_ms(r) + REPLAY_REST_MS;
+    l->again_ms = whole || is_stale ? 0 : now_ms(r) + REPLAY_REST_MS;
     l->user = NULL;
 }
 
@@ -669,7 +673,8 @@ void replay_turn(struct replay *r)
             return;
         }
         struct verdict v = x->writes ? (struct verdict){0} : judge(r, x);
-        if (v.step == REPLAY_LOOK || (v.step == REPLAY_CHECK && due == &r->checks)) {
+        if ((v.step == REPLAY_LOOK && now_ms(r) >= x->again_ms) ||
+            (v.step == REPLAY_CHECK && due == &r->checks)) {
             begin_look(r, v.user);
             continue;
         }

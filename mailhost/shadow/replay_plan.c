@@ -1,5 +1,7 @@
 #include "mailhost/shadow/replay_plan.h"
 
+#include "mailhost/base/queue_id.h"
+
 bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t protected_ms)
 {
     if (x->side == SIDE_OWN) {
@@ -15,10 +17,31 @@ bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t pro
            (shadow_waits(x) || x->state_ms + REPLAY_CLOCKS_MS >= protected_ms);
 }
 
-/* A feed that was down notes a delivery late, so the time of arrival counts, too. */
+struct span {
+    uint64_t first_ms, last_ms;
+};
+
+/* A delivery lies between the arrival and its note, which a feed may write much later. The end of
+ * an account is by the clock of its home, so the time in the queue ID counts, too. */
+static struct span span_of(const struct shadow *x, uint64_t at_ms)
+{
+    uint64_t made_ms = queue_id_us(x->id) / 1000;
+    uint64_t first_ms = made_ms != 0 && made_ms < x->since_ms ? made_ms : x->since_ms;
+    return (struct span){at_ms < first_ms ? at_ms : first_ms, at_ms > made_ms ? at_ms : made_ms};
+}
+
+const struct rename *replay_find_rename(const struct shadow *x, uint64_t at_ms,
+                                        const struct renames *renames, uint64_t unsure_ms,
+                                        uint64_t vacant_ms)
+{
+    struct span t = span_of(x, at_ms);
+    const struct rename *r = t.first_ms >= unsure_ms ? renames_find_at(renames, t.first_ms) : NULL;
+    return r != NULL && (t.last_ms < r->ended_ms || vacant_ms <= r->ended_ms) ? r : NULL;
+}
+
 static bool may_be_former(const struct shadow *x, uint64_t at_ms, const struct replay_facts *f)
 {
-    return at_ms < f->former_ms || x->since_ms + REPLAY_LATE_MS < f->former_ms;
+    return span_of(x, at_ms).first_ms < f->former_ms;
 }
 
 /* A delivery after the loss proves nothing, because a dying store may go on answering 250. So the

@@ -4,6 +4,7 @@
 
 #include "mailhost/shadow/shadow.h"
 #include "proto/queue_order.h"
+#include "proto/renames.h"
 
 #define REPLAY_CLOCKS_MS 2000u    /* by which the clocks of a host and a node may differ */
 #define REPLAY_LATE_MS   60000u   /* a dying host may still send shadows for so long */
@@ -15,6 +16,12 @@
 /* Does this order for the partner take over this shadow? It also takes back what the partner had
  * taken from us. protected_ms: what has ended before is safe, with its bounces. */
 bool replay_takes(const struct shadow *x, struct queue_order order, uint64_t protected_ms);
+
+/* Returns the rename of the account that has surely got this delivery, or NULL. at_ms: of its note.
+ * unsure_ms: as in the record. vacant_ms: since then no account has the name, or UINT64_MAX. */
+const struct rename *replay_find_rename(const struct shadow *x, uint64_t at_ms,
+                                        const struct renames *renames, uint64_t unsure_ms,
+                                        uint64_t vacant_ms);
 
 struct replay_facts {
     bool successor;     /* the message has gone on under an ID with a shadow */

@@ -915,3 +915,36 @@ def test_user_remove_costs_no_mail_in_a_second_fire(sites, beijing, shanghai, cl
     cluster.change(f"{hint[1].replace('STORE', 'shanghai')} --old-host-is-off burnt", confirm=BORIS)
     boris = ledger.client(BORIS)
     eventually(lambda: set(boris.reads(at=shanghai)), equals=boris.accepted)
+
+
+@pytest.mark.full_only
+@pytest.mark.seconds(110)
+def test_a_delivery_that_is_noted_after_the_end_of_its_account_gets_no_new_owner(
+        sites, beijing, shanghai, ledger, full):
+    """Shanghai's clock makes each note late. With right clocks the log and the link do that."""
+    renamed = [f"renamed{n}@beijing.test" for n in range(5)]  # more than search at the same time
+    stay = [f"stays{n}@beijing.test" for n in range(3)]
+    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, *renamed, *stay])
+    sites.wait_until_noted(*office.names)
+    shanghai.feed.stop()
+    shanghai.feed.start((*with_clock("+4m"), "FAKETIME_DONT_FAKE_MONOTONIC=1"))
+    eventually(sites.stage, equals="armed")
+    for client in map(ledger.client, (ANNA, BORIS, *renamed)):
+        [last] = eventually(lambda: client.gets_mail(at=beijing))
+        eventually(lambda: last in client.reads(at=beijing))
+    sites.wait_until_equal(*office.names)
+    office.deletes(ANNA, at=beijing)
+    for user in (BORIS, *renamed):
+        office.renames(user, to=f"new-{user}", at=beijing)
+    for user in (ANNA, BORIS, *renamed):
+        office.wait_until(user, "ended")
+    for new in map(office.hires, (ANNA, BORIS)):
+        eventually(lambda: new.appends(at=beijing))
+    sites.wait_until_equal(*office.names)
+    copy_again = office.gets_uncopied_mail(stay[0])
+    beijing.burn()
+    copy_again()
+    eventually(lambda: ledger.client(ANNA).logs_in(shanghai), seconds=120)
+    shadows.wait_until_replayed(shanghai)
+    for client in map(ledger.client, office.names):
+        eventually(lambda: set(client.reads(at=shanghai)), equals=client.accepted)

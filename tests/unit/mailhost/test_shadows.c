@@ -221,14 +221,34 @@ static void mail_of_the_former_owner_of_a_name_is_searched_and_then_held(void)
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_LOOK);
     n.looks = REPLAY_LOOKS;
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
-    n.at_ms = f.former_ms;
+    x.since_ms = n.at_ms = f.former_ms;
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SEND);
-    x.since_ms = f.former_ms - 2 * REPLAY_LATE_MS; /* the feed has noted the delivery late */
+    x.since_ms--; /* the feed has noted the delivery late */
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
     f.vacant = f.unsettled = true;
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_HOLD);
     f.restored = true;
     CHECK_EQ(replay_plan(&x, &n, &f), REPLAY_SKIP);
+}
+
+static void a_delivery_follows_a_rename_only_if_no_later_owner_can_have_got_it(void)
+{
+    struct shadow x = {.id = "4k6RfS2Wzgz1SZdq"};
+    struct renames r = {0};
+    uint64_t made_ms = x.since_ms = queue_id_us(x.id) / 1000, end_ms = made_ms + 500;
+    renames_put(&r, &(struct rename){.ended_ms = end_ms, .heir = 1});
+    CHECK(replay_find_rename(&x, end_ms - 1, &r, 0, UINT64_MAX) == r.all);
+    CHECK(replay_find_rename(&x, end_ms - 1, &r, made_ms + 1, UINT64_MAX) == NULL);
+    CHECK(replay_find_rename(&x, end_ms, &r, 0, UINT64_MAX) == NULL);
+    CHECK(replay_find_rename(&x, end_ms, &r, 0, end_ms) == r.all);
+    CHECK(replay_find_rename(&x, end_ms, &r, 0, end_ms + 1) == NULL);
+
+    x.since_ms = made_ms + 240000; /* the clock of this host is ahead */
+    CHECK(replay_find_rename(&x, x.since_ms, &r, 0, end_ms) == r.all);
+    CHECK(replay_find_rename(&x, x.since_ms, &r, 0, UINT64_MAX) == NULL);
+    x.since_ms = made_ms - 240000; /* it is behind, and the mail came after the end */
+    r.all[0].ended_ms = made_ms;
+    CHECK(replay_find_rename(&x, x.since_ms, &r, 0, UINT64_MAX) == NULL);
 }
 
 static void copied_mail_is_not_held_if_its_account_ends_after_the_fire(void)
@@ -249,6 +269,7 @@ static void copied_mail_is_not_held_if_its_account_ends_after_the_fire(void)
 CHECK_MAIN
 {
     RUN(mail_of_the_former_owner_of_a_name_is_searched_and_then_held);
+    RUN(a_delivery_follows_a_rename_only_if_no_later_owner_can_have_got_it);
     RUN(copied_mail_is_not_held_if_its_account_ends_after_the_fire);
     RUN(require_accepts_with_two_shadows_or_when_it_may_be_alone);
     RUN(prefer_never_defers);
