@@ -244,12 +244,13 @@ class Client:
                     for line in _ok(imap.list()) if rb"\Noselect" not in line]
 
         while True:
+            listed = None
             try:
                 with self.imap(at) as imap:
                     listed = folders(imap)
                     return {folder: self.reads_in(imap, folder) for folder in listed}
             except OSError as error:  # the feed deletes a folder, perhaps the selected one
-                if not FOLDER_IS_GONE.search(str(error)):
+                if listed is None or not FOLDER_IS_GONE.search(str(error)):
                     raise
                 with self.imap(at) as imap:
                     if folders(imap) == listed:
