@@ -64,7 +64,9 @@ enum self_probe_verdict self_probe_verdict(const struct self_probe *p)
         return p->has_passed && p->cause != CAUSE_NONE ? SELF_PROBE_FAILS : SELF_PROBE_UNPROVEN;
     }
     bool hangs = child_active(&p->child) && uv_now(p->loop) >= p->began_ms + SELF_PROBE_HANGS_MS;
-    return p->has_passed && !hangs ? SELF_PROBE_WELL : SELF_PROBE_UNTRIED;
+    /* A failed login is slow, so the users may move before a second one has ended. */
+    bool is_doubted = p->failures > 0 && p->silent_ms != 0;
+    return p->has_passed && !hangs && !is_doubted ? SELF_PROBE_WELL : SELF_PROBE_UNTRIED;
 }
 
 void self_probe_stop(struct self_probe *p)

@@ -3,8 +3,9 @@
  * (mailhost/helper/self_probe_steps.h). The trial of the routes tries LMTP.
  *
  * A probe follows each minute, and more often while the partner is silent. A host takes no users
- * until a probe has passed. It is no real login, so a failure moves none of the host's own users. A
- * probe that has never passed may not suit this Dovecot, and its failure proves nothing. */
+ * until a probe has passed, and from a silent partner only if the last one has. It is no real
+ * login, so a failure moves none of the host's own users. A probe that has never passed may not
+ * suit this Dovecot, and its failure proves nothing. */
 #ifndef MQ_MAILHOST_SELF_PROBE_H
 #define MQ_MAILHOST_SELF_PROBE_H
 
