@@ -177,6 +177,7 @@ def test_a_renamed_account_keeps_its_copy_although_its_name_comes_first(sites, b
     assert (shanghai.dovecot.home(new) / "Maildir").stat().st_ino == copy
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(40)
 def test_an_absent_account_whose_copy_is_lost_stays_at_its_home(sites, beijing, shanghai, cluster,
                                                                 ledger):
@@ -313,6 +314,7 @@ def test_status_counts_each_disabled_account_without_a_whole_copy(sites, beijing
     assert ledger.lost(shanghai) == []
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(70)
 def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijing, shanghai,
                                                                    cluster, ledger):
@@ -376,6 +378,7 @@ def test_the_order_and_the_speed_of_an_administrator_do_not_matter(sites, beijin
     eventually(cluster.says_all_mail_is_twice)
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(65)
 def test_a_script_may_rename_faster_than_a_feed_looks(sites, beijing, shanghai, cluster, ledger):
     """Two names are swapped, and a third one goes to an older account. A copy is no rename."""
@@ -433,6 +436,7 @@ def test_a_script_may_rename_faster_than_a_feed_looks(sites, beijing, shanghai, 
     assert copy_of(left) == copies[left]
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(130)
 def test_mail_from_before_the_cluster_is_named_and_goes_to_no_new_person(sites, beijing, shanghai,
                                                                          cluster, ledger):

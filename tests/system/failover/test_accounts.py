@@ -291,6 +291,7 @@ def test_a_disabled_account_that_is_still_listed_disturbs_no_failover(sites, bei
     office.all_is_well(at=shanghai)
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(150)
 def test_no_failover_opens_mail_that_may_be_of_a_former_owner(sites, beijing, shanghai, cluster,
                                                               lab, ledger, full):
@@ -378,6 +379,7 @@ def test_status_says_that_public_folders_need_their_user(ordinary, cluster):
     assert not cluster.says_all_mail_is_twice()
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(210)
 def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai, cluster, ledger,
                                                         full):
@@ -449,6 +451,7 @@ def test_a_fire_in_the_middle_of_a_rename_costs_no_mail(sites, beijing, shanghai
     assert ledger.doubled(shanghai) == []
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(150)
 def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beijing, shanghai,
                                                                      cluster, ledger, full):
@@ -565,6 +568,7 @@ def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beij
     office.all_is_well(at=beijing)
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(170)
 def test_no_order_of_renames_gives_mail_to_the_wrong_person(sites, beijing, shanghai, cluster,
                                                             ledger, full):
@@ -749,6 +753,7 @@ def test_a_move_to_another_disk_costs_no_mail_in_a_fire(sites, beijing, shanghai
     eventually(cluster.says_all_mail_is_twice)
 
 
+@pytest.mark.in_turn
 @pytest.mark.seconds(110)
 def test_no_twin_gets_the_mail_of_the_other(sites, beijing, shanghai, ledger, full):
     """cp gives two accounts one GUID. One model is disabled, one deleted, and one renamed."""
