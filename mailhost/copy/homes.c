@@ -484,7 +484,9 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     struct renames *renames = &u->account.renames;
     bool waited = renames_wait(renames);
     (void)renames_decode((struct bytes){row->renames.data, row->renames.len}, renames);
-    if (forgot || row->account != u->account.recorded || waited != renames_wait(renames)) {
+    bool begins_anew = row->generation <= before.generation && row->since_ms > before.changed_ms;
+    if (forgot || begins_anew || row->account != u->account.recorded ||
+        waited != renames_wait(renames)) {
         u->account.forgot_ms = row->changed_ms;
     }
     set_member(&h->renamed, &h->renamed_n, &u->account.renamed, renames_lead_on(renames));
