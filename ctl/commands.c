@@ -477,11 +477,13 @@ const struct command commands[] = {
              "If a mail host still has the user or the mail, it reports the user again, as a new "
              "one. The home does not move. If it is at another site and Dovecot knows the user, "
              "clusterctl status -v asks you to confirm it. The command refuses a moved user until "
-             "each store has reported since the move.\n\n"
+             "each store has reported since the move. It also refuses a user whose mail waits for "
+             "its copy, because the shadows of that mail would go.\n\n"
              "A user whose mail was deleted everywhere is removed without this command, after 30 "
              "days. USER may be a pattern, as for user list. With - the command reads names from "
              "standard input, one on each line.",
      .args = "USER",
+     .flags = {"uncopied"},
      .marks = LEADER | DANGER,
      .timeout_ms = 600000,
      .exits = {EXIT_PLAN_STALE, EXIT_NOT_CONFIRMED},
@@ -493,8 +495,8 @@ const struct command commands[] = {
      .summary = "move the record of a user to another shard",
      .text = "The mail and its home stay where they are. The old shard forgets the user, and the "
              "feeds report the mailboxes anew. Copying of this user pauses until then. The move is "
-             "refused while a store of the user is silent, deletions are held, or the user has "
-             "dictionary entries.",
+             "refused while a store of the user is silent, mail waits for its copy, deletions are "
+             "held, or the user has dictionary entries.",
      .args = "USER SHARD",
      .marks = LEADER,
      .timeout_ms = 60000,

@@ -148,7 +148,10 @@
     X(USER_FENCED, STALE_TOKEN, "the directory has another leader now")                            \
     X(HOME_UNHEARD, CONFLICT,                                                                      \
       "a store has not reported since this user moved, and would serve the old mail again. Wait "  \
-      "until it is back (clusterctl store list). Only if it is retired: clusterctl store forget")
+      "until it is back (clusterctl store list). Only if it is retired: clusterctl store forget")  \
+    X(USER_UNCOPIED, CONFLICT,                                                                     \
+      "some mail of this user is at one site only. Try again when it is copied. See clusterctl "   \
+      "copy status")
 
 enum refusal {
     REFUSAL_NONE,

@@ -291,6 +291,13 @@ void apply_held_release(struct apply *a, const struct mailbox_row *m, const char
  * Errors: CORRUPT, or another failure of env.h. */
 enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, uint64_t now_ms,
                             bool *out_end);
+/* The reasons why the record must not forget a user. */
+struct user_ties {
+    uint32_t unheard_store; /* it has not reported since the user moved; 0: there is none */
+    bool has_uncopied_mail;
+};
+enum status user_find_ties(struct env_txn *txn, const struct owner_row *owner,
+                           struct user_ties *out_ties);
 
 /* How far a tick came with a job. */
 enum progress {

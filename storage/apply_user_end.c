@@ -18,7 +18,8 @@
  * as deleted only while the feed that lost it still reports.
  *
  * A store that has missed a move takes itself for the home, and only the row can correct it. So the
- * row of a moved user stays until each store has reported again. */
+ * row of a moved user stays until each store has reported again. Only the record knows since when a
+ * message waits for its copy, and the shadows depend on that time. So such a user stays, too. */
 #include "storage/apply_allowance.h"
 
 #include <string.h>
@@ -45,13 +46,15 @@ static bool mailbox_left(struct env_txn *txn, const struct mailbox_row *m, uint6
            store.heard_ms + LEAD_SILENT_MS > now_ms;
 }
 
-/* Returns CONFLICT if a store may not know this home yet. */
-static enum status check_stores(struct env_txn *txn, const struct home *h)
+/* *out_store: a store that may not know this home yet; 0: there is none. */
+static enum status find_unheard_store(struct env_txn *txn, const struct home *h,
+                                      uint32_t *out_store)
 {
     struct env_cursor *stores;
     struct bytes key, value;
     struct store_row row;
     struct key from = key_store_state(1);
+    *out_store = 0;
     if (h->generation <= 1) {
         return OK;
     }
@@ -62,12 +65,48 @@ static enum status check_stores(struct env_txn *txn, const struct home *h)
     s = env_cursor_seek(stores, key_bytes(&from), &key, &value);
     while (s == OK && key.size == from.size && key.data[0] == from.data[0] &&
            (s = store_row_decode(get_be32(key.data + 1), value, &row)) == OK) {
-        bool lags =
-            row.stage == STORE_REPORTED && row.number != h->store && row.complete_ms < h->since_ms;
-        s = lags ? STATUS_CONFLICT : env_cursor_next(stores, &key, &value);
+        if (row.stage == STORE_REPORTED && row.number != h->store &&
+            row.complete_ms < h->since_ms) {
+            *out_store = row.number;
+            break;
+        }
+        s = env_cursor_next(stores, &key, &value);
     }
     env_cursor_close(stores);
     return s == STATUS_NOT_FOUND ? OK : s;
+}
+
+/* A home without a partner has no copies to wait for. */
+static enum status find_uncopied_mail(struct env_txn *txn, const struct owner_row *owner,
+                                      bool *out_found)
+{
+    struct env_cursor *mailboxes;
+    struct bytes key, value;
+    struct mailbox_row m;
+    struct key from = key_u32(owner->number), partner = key_store_copy(owner->home.store);
+    *out_found = owner->home.uncopied != UNCOPIED_NONE;
+    enum status s = env_get(txn, TABLE_STORE, key_bytes(&partner), &value);
+    if (s != OK || (s = env_cursor_open(txn, TABLE_MAILBOX, &mailboxes)) != OK) {
+        return s == STATUS_NOT_FOUND ? OK : s;
+    }
+    s = env_cursor_seek(mailboxes, key_bytes(&from), &key, &value);
+    while (s == OK && !*out_found && key.size > 4 && get_be32(key.data) == owner->number &&
+           (s = mailbox_row_decode(key, value, &m)) == OK) {
+        for (const struct cursor_row *c = m.cursors; c < m.cursors + m.cursor_count; c++) {
+            *out_found |= c->waiting.messages > 0;
+        }
+        s = env_cursor_next(mailboxes, &key, &value);
+    }
+    env_cursor_close(mailboxes);
+    return s == STATUS_NOT_FOUND ? OK : s;
+}
+
+enum status user_find_ties(struct env_txn *txn, const struct owner_row *owner,
+                           struct user_ties *out_ties)
+{
+    *out_ties = (struct user_ties){0};
+    enum status s = find_unheard_store(txn, &owner->home, &out_ties->unheard_store);
+    return s == OK ? find_uncopied_mail(txn, owner, &out_ties->has_uncopied_mail) : s;
 }
 
 enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, uint64_t now_ms,
@@ -77,13 +116,15 @@ enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, 
     struct bytes key, value;
     struct mailbox_row m;
     struct key from = key_u32(owner->number);
-    enum status s = owner->home.account == ACCOUNT_ENDED ? check_stores(txn, &owner->home) : OK;
-    bool stays =
-        s != OK || owner->home.account == ACCOUNT_ABSENT || renames_lead_on(&owner->home.renames);
+    uint32_t unheard = 0;
+    enum status s =
+        owner->home.account == ACCOUNT_ENDED ? find_unheard_store(txn, &owner->home, &unheard) : OK;
+    bool stays = s != OK || unheard != 0 || owner->home.account == ACCOUNT_ABSENT ||
+                 renames_lead_on(&owner->home.renames);
     *out_end = owner->stage != OWNER_LIVES ||
                (!stays && owner->left_ms != 0 && owner->left_ms + USER_LEFT_MS <= now_ms);
     if (*out_end || stays || owner->mailboxes == 0) {
-        return s == STATUS_CONFLICT ? OK : s;
+        return s;
     }
     s = env_cursor_open(txn, TABLE_MAILBOX, &mailboxes);
     if (s != OK) {
@@ -257,6 +298,7 @@ static enum status remove_empty(struct apply *a, const char *user, const struct 
 enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c)
 {
     struct owner_row row;
+    struct user_ties ties = {0};
     bool end = true;
     if (!name_ok(c->user)) {
         return apply_refuse(a, REFUSAL_USER_NAME);
@@ -277,14 +319,16 @@ enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c)
     if (!end) {
         return apply_refuse(a, REFUSAL_USER_BACK);
     }
-    enum status s = a->level >= FEATURE_LEVEL_ACCOUNTS && row.stage == OWNER_LIVES
-                        ? check_stores(a->rows->txn, &row.home)
-                        : OK;
-    if (s == STATUS_CONFLICT) {
+    if (a->level >= FEATURE_LEVEL_ACCOUNTS && row.stage == OWNER_LIVES) {
+        rows_fail(a->rows, user_find_ties(a->rows->txn, &row, &ties));
+    }
+    if (ties.unheard_store != 0) {
         return apply_refuse(a, REFUSAL_HOME_UNHEARD);
     }
-    rows_fail(a->rows, s);
-    s = c->to != 0 || row.moves_to != 0 ? plan_move(a, &row, c->to) : OK;
+    if (ties.has_uncopied_mail && !c->left && !c->uncopied) {
+        return apply_refuse(a, REFUSAL_USER_UNCOPIED);
+    }
+    enum status s = c->to != 0 || row.moves_to != 0 ? plan_move(a, &row, c->to) : OK;
     if (s != OK) {
         return s;
     }

@@ -221,6 +221,12 @@ enum status query_holdings(struct query *q, const Mq__QueryHoldings *c)
         if (s == OK && q->failed == OK) {
             add_holdings(q, apply_text(c->user), &owner);
         }
+        if (q->result.n_holdings == 1) {
+            struct user_ties ties;
+            query_fail(q, user_find_ties(q->txn, &owner, &ties));
+            q->result.holdings[0]->unheard_store = query_store_name(q, ties.unheard_store);
+            q->result.holdings[0]->has_uncopied_mail = ties.has_uncopied_mail;
+        }
         return s;
     }
     struct choice choice = {c->store[0] != '\0' ? find_store(q, c->store) : 0, c->repairs};

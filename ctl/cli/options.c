@@ -75,6 +75,8 @@ const struct option_row option_rows[] = {
         "mail store that should be the home, or node that should lead the shard"),
     ROW("old-host-is-off", 0, false, OPTION_TEXT, old_host, "TEXT",
         "how you have ended logins and deliveries at the old home; it is recorded"),
+    ROW("uncopied", 0, false, OPTION_YES, uncopied, NULL,
+        "also users with mail at one site only; a failover may then lack that mail"),
     ROW("priority", 0, false, OPTION_TEXT, priority, "CLASS", "priority class of the user"),
     ROW("messages", 0, false, OPTION_YES, messages, NULL, "show the messages too"),
     ROW("since", 0, false, OPTION_TEXT, since, "POINT",

@@ -39,7 +39,7 @@ struct options { /* zeroed = nothing given; texts are borrowed from argv */
     const char *from, *out, *ca, *to, *user, *priority, *role, *name, *site, *store;
     const char *old_host, *address, *log_key, *durability, *keep;
     uint64_t for_ms;
-    bool no_wait, moved, accept, event, yes, spare;
+    bool no_wait, moved, accept, event, yes, spare, uncopied;
     const char *folder, *good, *allow;
     struct option_list sans, hosts;
     const char *witness;

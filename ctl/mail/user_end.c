@@ -11,7 +11,6 @@
 
 #include "ctl/client/burst.h"
 #include "ctl/client/plan.h"
-#include "ctl/mail/store.h"
 #include "ctl/mail/user.h"
 #include "proto/states.h"
 
@@ -25,7 +24,6 @@ struct leaver {
 
 struct removal {
     struct plan *plan;
-    struct store_sums stores;
     struct buffer list; /* of struct leaver */
     size_t n;
     uint64_t mailboxes, messages;
@@ -64,70 +62,51 @@ static enum status take_shard(void *arg, size_t i, Mq__QueryResult *result)
     return shard_in(r->plan->c, result, &leaver_at(r, i)->shard);
 }
 
-/* The shard refuses such a user, too. But the plan can name the store, and then removes nobody. */
-static const char *find_unheard_store(const struct removal *r, shard_id shard, const Mq__Home *home)
+/* The shard refuses these users, too. But a plan that is refused removes none of the others. */
+static enum status check_ties(struct ctl *c, const Mq__UserHoldings *u)
 {
-    for (unsigned i = 0; home != NULL && home->generation > 1 && i < r->stores.n; i++) {
-        const struct store_sum *x = &r->stores.of[i];
-        if (x->shard == shard && x->complete_ms < home->since_ms &&
-            strcmp(x->store, home->store) != 0) {
-            return x->store;
-        }
+    if (u->unheard_store[0] != '\0') {
+        return ctl_refuse(
+            c, STATUS_CONFLICT,
+            "%s has not reported since %s moved, and would serve the old mail again. "
+            "Wait until it is back. Only if it is retired: clusterctl store forget %s",
+            u->unheard_store, u->user, u->unheard_store);
     }
-    return NULL;
+    if (u->has_uncopied_mail && !c->arguments.options.uncopied) {
+        return ctl_refuse(c, STATUS_CONFLICT,
+                          "some mail of %s is at one site only. Try again when it is copied; a "
+                          "disabled or renamed account must be enabled for that. If this mail "
+                          "needs no copy, as for an excluded user, add --uncopied",
+                          u->user);
+    }
+    return OK;
 }
 
 static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
 {
     struct removal *r = arg;
-    const char *user = leaver_at(r, i)->name;
-    bool found = result->n_holdings == 1;
-    uint64_t messages = found ? result->holdings[0]->messages : 0;
-    r->mailboxes += found ? result->holdings[0]->mailboxes : 0;
-    r->messages += messages;
-    const Mq__Home *home = found ? result->holdings[0]->home : NULL;
-    bool is_absent = home != NULL && home->account == ACCOUNT_ABSENT;
-    bool lacks_copy = home != NULL && home->uncopied != UNCOPIED_NONE;
-    const char *unheard = find_unheard_store(r, leaver_at(r, i)->shard, home);
-    mq__query_result__free_unpacked(result, NULL);
-    if (lacks_copy) { /* without the row, `status` would be OK and the shadows would go */
-        return ctl_refuse(
-            r->plan->c, STATUS_CONFLICT,
-            "%s is disabled or renamed, and some of its mail is at one site only. Enable "
-            "it until it is copied, and try again. While its home is up, you may remove its "
-            "directory there instead",
-            user);
-    }
-    if (unheard != NULL) {
-        return ctl_refuse(
-            r->plan->c, STATUS_CONFLICT,
-            "%s has not reported since %s moved, and would serve the old mail again. "
-            "Wait until it is back. Only if it is retired: clusterctl store forget %s",
-            unheard, user, unheard);
-    }
-    if (i < PLAN_LINES && is_absent) {
-        screen_line(r->plan->s, "  %s: absent, and its mail is not counted", user);
-    } else if (i < PLAN_LINES) {
-        screen_line(r->plan->s, "  %s: %s", user, COUNT(messages, "message", "messages"));
-    }
-    plan_add_text(r->plan, user);
-    plan_add_number(r->plan, messages);
-    return found ? OK : ctl_refuse(r->plan->c, STATUS_INTERNAL, "the node's answer cannot be read");
-}
-
-/* A shard that has none of the users may be down. */
-static enum status read_stores(struct ctl *c, const Mq__LayoutShard *shard, void *arg)
-{
-    struct removal *r = arg;
-    for (size_t i = 0; i < r->n; i++) {
-        if (leaver_at(r, i)->shard == shard->shard) {
-            return store_sums_add_shard(c, shard, &r->stores);
+    struct ctl *c = r->plan->c;
+    const Mq__UserHoldings *u = result->n_holdings == 1 ? result->holdings[0] : NULL;
+    enum status s = u != NULL ? check_ties(c, u)
+                              : ctl_refuse(c, STATUS_INTERNAL, "the node's answer cannot be read");
+    if (u != NULL && s == OK) {
+        r->mailboxes += u->mailboxes;
+        r->messages += u->messages;
+        if (i < PLAN_LINES) {
+            screen_line(r->plan->s, "  %s: %s%s", u->user,
+                        u->home != NULL && u->home->account == ACCOUNT_ABSENT
+                            ? "absent, and its mail is not counted"
+                            : COUNT(u->messages, "message", "messages"),
+                        u->has_uncopied_mail ? ". Some mail is at one site only" : "");
         }
+        plan_add_text(r->plan, u->user);
+        plan_add_number(r->plan, u->messages);
     }
-    return OK;
+    mq__query_result__free_unpacked(result, NULL);
+    return s;
 }
 
-/* Reads the shard of each user, its stores, and then the mail. */
+/* Reads the shard of each user, and then the mail. */
 static enum status read_users(struct removal *r)
 {
     Mq__QueryUser user = MQ__QUERY_USER__INIT;
@@ -141,7 +120,6 @@ static enum status read_users(struct removal *r)
         (void)burst_add(&shards, user.user, SHARD_DIRECTORY, &for_shard.base);
     }
     mail.status = burst_end(&shards);
-    mail.status = mail.status == OK ? ctl_each_shard(mail.c, read_stores, r) : mail.status;
     for (size_t i = 0; mail.status == OK && i < r->n; i++) {
         holdings.user = leaver_at(r, i)->name;
         (void)burst_add(&mail, holdings.user, leaver_at(r, i)->shard, &for_mail.base);
@@ -207,6 +185,7 @@ static enum status take_out(struct ctl *c, struct leaver *users, size_t n, shard
     Mq__Admin admin = ADMIN_OF(USER_REMOVE, user_remove, &body);
     struct burst b = {.c = c, .hint = BURST_HINT_REMOVED};
     body.to = to;
+    body.uncopied = c->arguments.options.uncopied;
     body.reason = (char *)(uintptr_t)c->arguments.options.reason;
     for (size_t i = 0; b.status == OK && i < n; i++) {
         body.user = users[i].name;
@@ -229,7 +208,6 @@ enum status run_user_remove(struct ctl *c)
     struct removal r = {0};
     enum status s = plan_run(c, &ops, &r);
     buffer_deinit(&r.list);
-    store_sums_free(&r.stores);
     return s;
 }
 

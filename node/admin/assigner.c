@@ -58,6 +58,7 @@ struct assignment {
     shard_id shard;
     enum step step;
     shard_id moves_to;             /* 0: the user does not move */
+    bool uncopied;                 /* the removal does not wait for copies */
     char site[SITE_BYTES_MAX + 1]; /* of the home of a user who moves */
     bool submitted;
     uint64_t term; /* of the directory, when the task began */
@@ -199,6 +200,7 @@ static struct block *pack(const struct assignment *t)
         remove.shard = t->shard;
         remove.left = t->action == USER_ACTION_FINISH;
         remove.to = t->moves_to;
+        remove.uncopied = t->uncopied;
         remove.last = t->step == STEP_FORGET;
         command.body_case = MQ__COMMAND__BODY_USER_REMOVE;
         command.user_remove = &remove;
@@ -446,6 +448,7 @@ static struct assignment *removal_new(struct request *r, const Mq__AdminUserRemo
         request_refuse(r, STATUS_INVALID, "a user can move only to another shard that exists");
     } else if ((t = change(r, m->user, NULL, m->shard, STEP_EMPTY)) != NULL) {
         t->moves_to = m->to;
+        t->uncopied = m->uncopied;
     }
     return t;
 }

@@ -907,7 +907,11 @@ def test_user_remove_costs_no_mail_in_a_second_fire(sites, beijing, shanghai, cl
     office.all_is_copied()
 
     copy_again = office.gets_uncopied_mail(ANNA)
-    cluster.change(f"user remove {ANNA}", confirm=ANNA)
+    beijing.feed.wait_for_sweeps(3)  # a message that is reported anew then seems to be younger
+    for command in (f"user remove {ANNA} --plan", f"user move {ANNA} mail-shanghai"):
+        refused = cluster.ctl(command, code=None)
+        assert refused.returncode != 0 and "at one site only" in refused.stderr
+    cluster.change(f"user remove {ANNA} --uncopied", confirm=ANNA)
     eventually(lambda: is_reported_again(ANNA))
     beijing.feed.freeze()
     cluster.change(f"user remove {BORIS}", confirm=BORIS)

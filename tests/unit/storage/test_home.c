@@ -877,6 +877,35 @@ static void a_moved_user_is_removed_only_when_the_old_home_has_reported_since(vo
     rig_close(&r);
 }
 
+static void a_user_whose_mail_waits_for_its_copy_is_removed_only_if_the_command_says_so(void)
+{
+    RIG_COMMAND(c, USER_REMOVE, user_remove, Mq__UserRemove, MQ__USER_REMOVE__INIT);
+    RIG_COMMAND(p, STORE_POSITION, store_position, Mq__StorePosition, MQ__STORE_POSITION__INIT);
+    c_user_remove.user = (char *)(uintptr_t) "ada";
+    p_store_position.store = (char *)(uintptr_t) "home";
+    for (unsigned way = 0; way < 3; way++) {
+        struct rig r;
+        open_two(&r);
+        p_store_position.copy = (char *)(uintptr_t) "copy";
+        CHECK_OK(rig_run(&r, &p));
+        c_user_remove.uncopied = false;
+        c_user_remove.to = 2;
+        CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_USER_UNCOPIED);
+        c_user_remove.to = 0;
+        CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_USER_UNCOPIED);
+        if (way == 0) {
+            CHECK_OK(report_said(&r, "copy", "A1 B2"));
+        } else if (way == 1) {
+            p_store_position.copy = (char *)(uintptr_t) ""; /* as after `copy off` */
+            CHECK_OK(rig_run(&r, &p));
+        } else {
+            c_user_remove.uncopied = true;
+        }
+        CHECK_OK(rig_run(&r, &c));
+        rig_close(&r);
+    }
+}
+
 static enum status tell_home(struct rig *r, Mq__Account account)
 {
     RIG_COMMAND(c, HOME_CONFIRM, home_confirm, Mq__HomeConfirm, MQ__HOME_CONFIRM__INIT);
@@ -1464,6 +1493,7 @@ CHECK_MAIN
     RUN(the_end_of_an_account_never_lies_ahead_and_outlives_the_next_person);
     RUN(a_removed_account_without_a_name_begins_again_at_a_home_of_another_site);
     RUN(a_moved_user_is_removed_only_when_the_old_home_has_reported_since);
+    RUN(a_user_whose_mail_waits_for_its_copy_is_removed_only_if_the_command_says_so);
     RUN(the_next_home_may_decline_only_a_released_user);
     RUN(the_row_of_an_absent_user_says_where_mail_lacks_its_copy);
     RUN(a_message_that_is_younger_than_the_last_report_has_no_copy);
