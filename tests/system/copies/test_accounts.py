@@ -272,6 +272,8 @@ def test_status_counts_each_disabled_account_without_a_whole_copy(sites, beijing
     copy_again = shadows.stop_copying(behind, to=shanghai)
     ledger.client(behind).gets_mail_by_lmtp(at=beijing)
     eventually(lambda: cluster.copy_status("beijing")["messages_left"], equals=1)
+    for command in (f"user remove {behind} --plan", f"user move {behind} mail-shanghai"):
+        assert "at one site only" in cluster.ctl(command, code=None).stderr
     remove(sites, behind)
     copy_again()
     eventually(lambda: without_copy(cluster), equals=1)

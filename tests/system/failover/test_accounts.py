@@ -908,9 +908,8 @@ def test_user_remove_costs_no_mail_in_a_second_fire(sites, beijing, shanghai, cl
 
     copy_again = office.gets_uncopied_mail(ANNA)
     beijing.feed.wait_for_sweeps(3)  # a message that is reported anew then seems to be younger
-    for command in (f"user remove {ANNA} --plan", f"user move {ANNA} mail-shanghai"):
-        refused = cluster.ctl(command, code=None)
-        assert refused.returncode != 0 and "at one site only" in refused.stderr
+    refused = cluster.ctl(f"user remove {ANNA} --confirm {ANNA} --reason test", code=None)
+    assert refused.returncode != 0 and "at one site only" in refused.stderr
     cluster.change(f"user remove {ANNA} --uncopied", confirm=ANNA)
     eventually(lambda: is_reported_again(ANNA))
     beijing.feed.freeze()

@@ -54,7 +54,7 @@ def test_a_lost_host_that_is_no_copy_any_more_gets_the_moves(sites, beijing, sha
     beijing.dovecot.remove_user(DORA)
     eventually(lambda: beijing.dovecot.adm(f"user {DORA}", code=67) is not None)
     shanghai.feed.freeze()
-    cluster.change(f"user remove {DORA} --uncopied", confirm=DORA)
+    cluster.change(f"user remove {DORA}", confirm=DORA)
     eventually(lambda: "1 user has no mail" in cluster.findings()["MQ-HOME-CLOSED"]["text"])
     eventually(lambda: cluster.ctl(f"user assign {DORA} mail-beijing"))  # as a late visit does
     shanghai.feed.thaw()
