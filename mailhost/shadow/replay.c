@@ -49,9 +49,11 @@ static struct home_user *find_user(struct replay *r, const char *address)
     }
     u = u != NULL ? u : homes_find(r->homes, name);
     name[n] = '\0';
-    return u == NULL && domain != NULL && is_own_domain(r, domain + 1, false)
-               ? homes_find(r->homes, name)
-               : u;
+    if (u == NULL && domain != NULL && is_own_domain(r, domain + 1, false)) {
+        u = homes_find(r->homes, name);
+    }
+    /* An excluded user may have had a home. No takeover opens it, and no helper searches it. */
+    return u != NULL && feed_config_follows(r->spool->config, u->name) ? u : NULL;
 }
 
 /* A stored message follows each rename of its account, as far as the new names are enabled.
