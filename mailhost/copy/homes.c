@@ -1,10 +1,11 @@
-/* The file has six kinds of lines. A tab separates their fields:
+/* The file has seven kinds of lines. A tab separates their fields:
  *
  *   cluster ID [CONFIGURED_ID]     the second one only after `clusterctl recover`
  *   partner VERSION STORE@host:port[+STORE@host:port]
  *   mode NUMBER
  *   pair NUMBER STAGE LOST LAG_BEFORE_MS PARTNER
  *   revoked KIND NAME BEFORE_MS
+ *   anew MS USER                   the record has begun this home again, as after `user move`
  *   home GENERATION CHANGED_MS open|closed|unraised STORE USER
  *
  * A user is never removed: a user database that is empty for a moment must not open the gate. */
@@ -277,6 +278,9 @@ static void add_revoked(struct homes *h, const Mq__Revocation *r)
 
 static uint64_t add_user(struct homes *h, const struct home_user *u)
 {
+    if (u->account.anew_ms != 0) {
+        state_file_add(&h->file, "anew\t%" PRIu64 "\t%s", u->account.anew_ms, u->name);
+    }
     return state_file_add(&h->file, "home\t%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t%s",
                           u->home.generation, u->home.changed_ms,
                           u->home.closed     ? "closed"
@@ -342,11 +346,14 @@ static bool take_line(struct state_file *f, char *line)
                             .before_ms = strtoull(field[3], NULL, 10)};
         return revoked_add(&h->revoked, &r) != STATUS_INVALID;
     }
-    struct home_user *u =
-        n == FIELDS && strcmp(field[0], "home") == 0 && doveadm_user_valid(field[5])
-            ? find_or_add(h, field[5])
-            : NULL;
-    if (u != NULL) {
+    bool is_anew = n == 3 && strcmp(field[0], "anew") == 0;
+    bool is_home = n == FIELDS && strcmp(field[0], "home") == 0;
+    struct home_user *u = (is_anew || is_home) && doveadm_user_valid(field[n - 1])
+                              ? find_or_add(h, field[n - 1])
+                              : NULL;
+    if (u != NULL && is_anew) {
+        u->account.forgot_ms = u->account.anew_ms = strtoull(field[1], NULL, 10);
+    } else if (u != NULL) {
         u->home.generation = strtoull(field[1], NULL, 10);
         u->home.changed_ms = strtoull(field[2], NULL, 10);
         u->home.unraised = strcmp(field[3], "unraised") == 0;
@@ -484,11 +491,13 @@ static void take_row(struct homes *h, struct home_user *u, const Mq__Home *row, 
     struct renames *renames = &u->account.renames;
     bool waited = renames_wait(renames);
     (void)renames_decode((struct bytes){row->renames.data, row->renames.len}, renames);
-    bool begins_anew = row->generation <= before.generation && row->since_ms > before.changed_ms;
+    bool begins_anew =
+        (row->arrived || row->generation <= before.generation) && row->since_ms > before.changed_ms;
     if (forgot || begins_anew || row->account != u->account.recorded ||
         waited != renames_wait(renames)) {
         u->account.forgot_ms = row->changed_ms;
     }
+    u->account.anew_ms = begins_anew ? row->changed_ms : u->account.anew_ms;
     set_member(&h->renamed, &h->renamed_n, &u->account.renamed, renames_lead_on(renames));
     u->account.recorded = row->account < ACCOUNTS ? (enum account_state)row->account : ACCOUNT_OPEN;
     u->account.ended_ms = row->ended_ms;

@@ -75,6 +75,7 @@ struct home_user {
         bool doubted;
         struct renames renames;
         struct list renamed; /* homes->renamed: the user has renames */
+        uint64_t anew_ms;    /* when the record has begun this home again; it is in the file */
         uint64_t forgot_ms;  /* replicated time. The safe times do not cover mail from before */
         struct account_answer found; /* by the last look of the helper */
         uint64_t found_ms;           /* since when the looks find that state */

@@ -224,6 +224,30 @@ static void a_gate_that_has_closed_stays_closed_after_a_restart_without_the_node
     end();
 }
 
+static void a_home_that_the_record_begins_anew_is_known_as_that_after_a_restart(void)
+{
+    Mq__Home removed = row_of("beijing", 1, "", 20), moved = row_of("beijing", 2, "", 30);
+    Mq__Home taken_over = row_of("shanghai", 2, "", 40);
+    removed.since_ms = 20;
+    moved.since_ms = 30;
+    moved.arrived = true;
+    taken_over.since_ms = 40;
+    begin();
+    record_says("anna", row_of("beijing", 1, "", 10));
+    record_says("bo", row_of("beijing", 1, "", 10));
+    record_says("li", row_of("beijing", 1, "", 10));
+    record_says("anna", removed);
+    record_says("bo", moved);
+    record_says("li", taken_over);
+    write_out();
+    CHECK_OK(restart((struct uuid){0}));
+    record_says("anna", removed);
+    CHECK_EQ(homes_find(&homes, "anna")->account.forgot_ms, 20);
+    CHECK_EQ(homes_find(&homes, "bo")->account.forgot_ms, 30);
+    CHECK_EQ(homes_find(&homes, "li")->account.forgot_ms, 0);
+    end();
+}
+
 static void a_feed_stays_with_the_recovered_cluster_although_its_file_names_the_old_one(void)
 {
     begin();
@@ -332,6 +356,7 @@ CHECK_MAIN
     RUN(the_mode_outlives_the_feed_and_a_node_that_does_not_know_it);
     RUN(a_run_is_admitted_when_its_home_is_synced_and_then_without_the_nodes);
     RUN(a_gate_that_has_closed_stays_closed_after_a_restart_without_the_nodes);
+    RUN(a_home_that_the_record_begins_anew_is_known_as_that_after_a_restart);
     RUN(a_feed_stays_with_the_recovered_cluster_although_its_file_names_the_old_one);
     RUN(root_binds_a_feed_to_another_cluster_and_the_homes_stay);
     RUN(a_line_that_a_crash_has_cut_is_dropped_and_other_damage_stops_the_start);
