@@ -41,6 +41,9 @@ bool accounts_must_reread(const struct accounts_facts *f)
 enum accounts_work accounts_plan(const struct accounts_facts *f)
 {
     bool was_missing = f->looked && f->found != ACCOUNT_OPEN;
+    if (f->unsettled && !f->at_home) { /* also if the record has forgotten that end meanwhile */
+        return ACCOUNTS_LOOK;
+    }
     if (f->forgotten) {
         return f->at_home && f->missing && (!was_missing || accounts_must_tell(f))
                    ? ACCOUNTS_LOOK_AT_FILES

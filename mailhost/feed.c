@@ -519,6 +519,9 @@ static void after_sweep(struct feed *f, enum status status, uint64_t took_ms)
     f->users_refused_before = f->counters.users_refused;
     if (status == OK) {
         feed_status_swept(&f->status, took_ms);
+        for (unsigned i = 0; i < SHARDS_MAX; i++) {
+            f->positions.shards[i].has_names = f->homes.watch.found[i] == SHARD_OURS;
+        }
         positions_swept(&f->positions, f->sweep.number, f->sweep.started_ms);
         roster_each(&f->roster, not_named, f);
         former_swept(&f->former);

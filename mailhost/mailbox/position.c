@@ -21,6 +21,7 @@ void positions_swept(struct positions *p, uint32_t sweep, uint64_t started_ms)
 {
     struct clean_sweep c = {sweep, started_ms};
     p->sweep = sweep;
+    p->swept_ms = started_ms;
     roster_each(p->roster, swept_user, &c);
 }
 
@@ -56,6 +57,8 @@ static void gather(struct positions *p)
     roster_each(p->roster, gather_user, &g);
     for (unsigned i = 0; i < SHARDS_MAX; i++) {
         struct shard_position *s = &p->shards[i];
+        s->clean_ms = s->known ? s->clean_ms : p->swept_ms;
+        s->known |= s->has_names;
         s->clean_ms = g.shardless_ms < s->clean_ms ? g.shardless_ms : s->clean_ms;
     }
 }

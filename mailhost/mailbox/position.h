@@ -7,7 +7,8 @@
  * StorePosition when it has moved, at most once in POSITION_MS. It is also submitted every
  * POSITION_ALIVE_MS, so that the shard knows that a feed follows this store. A user whose shard
  * is not known, such as one without mail, counts for all shards. Users that no shard takes do not
- * count: they are a problem of their own. */
+ * count: they are a problem of their own. A shard that has only ended accounts gets the start of
+ * the last sweep, because it keeps them until each store has reported. */
 #ifndef MQ_MAILHOST_MAILBOX_POSITION_H
 #define MQ_MAILHOST_MAILBOX_POSITION_H
 
@@ -21,7 +22,8 @@
 
 struct shard_position {
     struct call call;  /* its arg is the struct positions */
-    bool known;        /* some user of ours is in this shard */
+    bool known;        /* some user of ours is in this shard, or `has_names` */
+    bool has_names;    /* set by the owner: the shard has a name that this host has known */
     uint64_t clean_ms; /* of the loop; the earliest of its users; 0: one was never clean */
     uint64_t sent_clean_ms, sent_ms, asked_clean_ms;
 };
@@ -30,7 +32,8 @@ struct positions {
     const struct visit_world *world; /* borrowed, as the roster */
     struct roster *roster;
     uv_timer_t timer;
-    uint32_t sweep; /* the last complete one */
+    uint32_t sweep;    /* the last complete one */
+    uint64_t swept_ms; /* its start */
     struct shard_position shards[SHARDS_MAX];
 };
 

@@ -48,6 +48,7 @@ static void the_home_watches_the_mail_of_a_removed_user_and_tells_only_its_end(v
              ACCOUNTS_LOOK_AT_FILES);
     CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .at_home = true)), ACCOUNTS_NOTHING);
     CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .has_mail = true)), ACCOUNTS_NOTHING);
+    CHECK_EQ(accounts_plan(FACTS(ABSENT, .forgotten = true, .unsettled = true)), ACCOUNTS_LOOK);
     CHECK(!accounts_must_tell(FACTS(ABSENT, .forgotten = true, .at_home = true)));
     CHECK(accounts_must_tell(FACTS(ABSENT, .forgotten = true, .at_home = true, .has_mail = true)));
     CHECK(accounts_must_reread(FACTS(.recorded = ACCOUNT_ENDED)));
