@@ -476,9 +476,10 @@ const struct command commands[] = {
              "dictionary entries of the user go out of the record; the mail itself is not touched. "
              "If a mail host still has the user or the mail, it reports the user again, as a new "
              "one. The home does not move. If it is at another site and Dovecot knows the user, "
-             "clusterctl status -v asks you to confirm it. The command refuses a moved user until "
-             "each store has reported since the move. It also refuses a user whose mail waits for "
-             "its copy, because the shadows of that mail would go.\n\n"
+             "clusterctl status -v asks you to confirm it.\n\n"
+             "The command refuses a moved or ended account until each store has reported since. "
+             "It refuses a user whose mail waits for its copy, and for 30 days the old name of a "
+             "renamed account. A failover needs these names to replay the last mail.\n\n"
              "A user whose mail was deleted everywhere is removed without this command, after 30 "
              "days. USER may be a pattern, as for user list. With - the command reads names from "
              "standard input, one on each line.",
@@ -494,9 +495,11 @@ const struct command commands[] = {
     {.words = "user move",
      .summary = "move the record of a user to another shard",
      .text = "The mail and its home stay where they are. The old shard forgets the user, and the "
-             "feeds report the mailboxes anew. Copying of this user pauses until then. The move is "
-             "refused while a store of the user is silent, mail waits for its copy, deletions are "
-             "held, or the user has dictionary entries.",
+             "feeds report the mailboxes anew. Until then copying of this user pauses, and only "
+             "failover --user gives the user another home.\n\n"
+             "The move is refused if user remove would be, or if the account has ended. It is "
+             "also refused while a store of the user has been silent for two minutes, deletions "
+             "are held, or the user has dictionary entries.",
      .args = "USER SHARD",
      .marks = LEADER,
      .timeout_ms = 60000,

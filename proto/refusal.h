@@ -147,11 +147,17 @@
     X(STORE_STRANGER, CONFLICT, "this store is not the user's home, its partner or the next home") \
     X(USER_FENCED, STALE_TOKEN, "the directory has another leader now")                            \
     X(HOME_UNHEARD, CONFLICT,                                                                      \
-      "a store has not reported since this user moved, and would serve the old mail again. Wait "  \
-      "until it is back (clusterctl store list). Only if it is retired: clusterctl store forget")  \
+      "a store has not reported since this user moved or ended, and would keep the old mail. "     \
+      "Wait for it (clusterctl store list). Only if it is retired: clusterctl store forget")       \
     X(USER_UNCOPIED, CONFLICT,                                                                     \
-      "some mail of this user is at one site only. Try again when it is copied. See clusterctl "   \
-      "copy status")
+      "some mail of this user is at one site only. Try again when it is copied; a disabled "       \
+      "account must be enabled for that. See clusterctl copy status")                              \
+    X(MOVE_ENDED, CONFLICT,                                                                        \
+      "this account has ended, so no feed would report it in the other shard. "                    \
+      "Use clusterctl user remove")                                                                \
+    X(USER_RENAMED, CONFLICT,                                                                      \
+      "an account has had this name, and was renamed. After a fire the name leads its last mail "  \
+      "to the new one. Try again 30 days after the rename")
 
 enum refusal {
     REFUSAL_NONE,

@@ -376,7 +376,7 @@ static const struct problem_row {
     {PROBLEM_TAKEOVER, CAUSE_UNSET,
      "%u {user waits|users wait} for this store to become the home. The record has %n, whom "
      "mailfeed.conf of this host leaves out",
-     "if that is intended, as for a probe account: clusterctl user remove %n --plan"},
+     "if that is intended, as for a probe account: clusterctl user remove %n --uncopied --plan"},
     {PROBLEM_TAKEOVER, CAUSE_NO_NAME,
      "%u {user waits|users wait} for this store to become the home. The name %n has a copy "
      "here with the INBOX of %n",

@@ -293,10 +293,11 @@ enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, 
                             bool *out_end);
 /* The reasons why the record must not forget a user. */
 struct user_ties {
-    uint32_t unheard_store; /* it has not reported since the user moved; 0: there is none */
-    bool has_uncopied_mail;
+    uint32_t unheard_store; /* it has not reported since a move or an end; 0: none */
+    bool has_waiting_mail;
+    bool was_renamed; /* shadows may still have this name */
 };
-enum status user_find_ties(struct env_txn *txn, const struct owner_row *owner,
+enum status user_find_ties(struct env_txn *txn, const struct owner_row *owner, uint64_t now_ms,
                            struct user_ties *out_ties);
 
 /* How far a tick came with a job. */

@@ -41,6 +41,7 @@
 #include <string.h>
 
 #include "proto/home_move.h"
+#include "proto/level.h"
 #include "proto/states.h"
 
 #define CLAIM_CHANGE_MS \
@@ -216,7 +217,10 @@ enum status apply_home_set(struct apply *a, const Mq__HomeSet *c)
         is_ordered(h, store, c->planned && store != h->store)) {
         return OK; /* a repeated command */
     }
-    if (c->generation != h->generation || c->repair >= REPAIRS ||
+    /* A query shows no generation of a user without a home, as just after `user move`. */
+    bool is_homeless = a->level >= FEATURE_LEVEL_ACCOUNTS && h->store == 0 && h->next == 0;
+    if ((c->generation != h->generation && !(is_homeless && c->generation == 0)) ||
+        c->repair >= REPAIRS ||
         (c->repair != REPAIR_NONE && (store != h->store || !may_repair(h)))) {
         return apply_refuse(a, REFUSAL_HOME_CHANGED);
     }

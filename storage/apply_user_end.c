@@ -17,9 +17,11 @@
  * still have it. If a user database lists nobody, the deletions are held. So a held mailbox counts
  * as deleted only while the feed that lost it still reports.
  *
- * A store that has missed a move takes itself for the home, and only the row can correct it. So the
- * row of a moved user stays until each store has reported again. Only the record knows since when a
- * message waits for its copy, and the shadows depend on that time. So such a user stays, too. */
+ * A store that has missed a move takes itself for the home. One that has missed the end of an
+ * account keeps the old mail under the name. Only the row can correct that, so it stays until each
+ * store has reported again. Only the record knows since when a message waits for its copy, and the
+ * shadows depend on that time. So such a user stays, too. So does the old name of a renamed
+ * account, for USER_LEFT_MS. */
 #include "storage/apply_allowance.h"
 
 #include <string.h>
@@ -46,7 +48,7 @@ static bool mailbox_left(struct env_txn *txn, const struct mailbox_row *m, uint6
            store.heard_ms + LEAD_SILENT_MS > now_ms;
 }
 
-/* *out_store: a store that may not know this home yet; 0: there is none. */
+/* *out_store: a store that may have missed a move or an end; 0: there is none. */
 static enum status find_unheard_store(struct env_txn *txn, const struct home *h,
                                       uint32_t *out_store)
 {
@@ -54,8 +56,9 @@ static enum status find_unheard_store(struct env_txn *txn, const struct home *h,
     struct bytes key, value;
     struct store_row row;
     struct key from = key_store_state(1);
+    uint64_t news_ms = h->ended_ms != 0 ? h->changed_ms : h->generation > 1 ? h->since_ms : 0;
     *out_store = 0;
-    if (h->generation <= 1) {
+    if (news_ms == 0) {
         return OK;
     }
     enum status s = env_cursor_open(txn, TABLE_STORE, &stores);
@@ -65,8 +68,7 @@ static enum status find_unheard_store(struct env_txn *txn, const struct home *h,
     s = env_cursor_seek(stores, key_bytes(&from), &key, &value);
     while (s == OK && key.size == from.size && key.data[0] == from.data[0] &&
            (s = store_row_decode(get_be32(key.data + 1), value, &row)) == OK) {
-        if (row.stage == STORE_REPORTED && row.number != h->store &&
-            row.complete_ms < h->since_ms) {
+        if (row.stage == STORE_REPORTED && row.number != h->store && row.complete_ms < news_ms) {
             *out_store = row.number;
             break;
         }
@@ -77,14 +79,14 @@ static enum status find_unheard_store(struct env_txn *txn, const struct home *h,
 }
 
 /* A home without a partner has no copies to wait for. */
-static enum status find_uncopied_mail(struct env_txn *txn, const struct owner_row *owner,
-                                      bool *out_found)
+static enum status find_waiting_mail(struct env_txn *txn, const struct owner_row *owner,
+                                     bool *out_found)
 {
     struct env_cursor *mailboxes;
     struct bytes key, value;
     struct mailbox_row m;
     struct key from = key_u32(owner->number), partner = key_store_copy(owner->home.store);
-    *out_found = owner->home.uncopied != UNCOPIED_NONE;
+    *out_found = false;
     enum status s = env_get(txn, TABLE_STORE, key_bytes(&partner), &value);
     if (s != OK || (s = env_cursor_open(txn, TABLE_MAILBOX, &mailboxes)) != OK) {
         return s == STATUS_NOT_FOUND ? OK : s;
@@ -101,12 +103,14 @@ static enum status find_uncopied_mail(struct env_txn *txn, const struct owner_ro
     return s == STATUS_NOT_FOUND ? OK : s;
 }
 
-enum status user_find_ties(struct env_txn *txn, const struct owner_row *owner,
+enum status user_find_ties(struct env_txn *txn, const struct owner_row *owner, uint64_t now_ms,
                            struct user_ties *out_ties)
 {
-    *out_ties = (struct user_ties){0};
-    enum status s = find_unheard_store(txn, &owner->home, &out_ties->unheard_store);
-    return s == OK ? find_uncopied_mail(txn, owner, &out_ties->has_uncopied_mail) : s;
+    const struct home *h = &owner->home;
+    *out_ties = (struct user_ties){.was_renamed = renames_lead_on(&h->renames) &&
+                                                  now_ms < h->ended_ms + USER_LEFT_MS};
+    enum status s = find_unheard_store(txn, h, &out_ties->unheard_store);
+    return s == OK ? find_waiting_mail(txn, owner, &out_ties->has_waiting_mail) : s;
 }
 
 enum status user_should_end(struct env_txn *txn, const struct owner_row *owner, uint64_t now_ms,
@@ -179,9 +183,10 @@ static enum refusal user_stays(struct apply *a, const struct owner_row *owner, u
     struct bytes key, value;
     struct mailbox_row m;
     const struct home *h = &owner->home;
-    enum refusal why = h->next != 0 || h->repair != 0 || h->uncopied != 0 ? REFUSAL_MOVE_UNSETTLED
-                       : seek_own(a, TABLE_DICT, &k, &key, &value)        ? REFUSAL_MOVE_ENTRIES
-                                                                          : REFUSAL_NONE;
+    enum refusal why = h->account == ACCOUNT_ENDED                 ? REFUSAL_MOVE_ENDED
+                       : h->next != 0 || h->repair != 0            ? REFUSAL_MOVE_UNSETTLED
+                       : seek_own(a, TABLE_DICT, &k, &key, &value) ? REFUSAL_MOVE_ENTRIES
+                                                                   : REFUSAL_NONE;
     while (why == REFUSAL_NONE && seek_own(a, TABLE_MAILBOX, &k, &key, &value)) {
         rows_fail(a->rows, mailbox_row_decode(key, value, &m));
         if (a->rows->failed != OK) {
@@ -320,12 +325,16 @@ enum status apply_user_remove(struct apply *a, const Mq__UserRemove *c)
         return apply_refuse(a, REFUSAL_USER_BACK);
     }
     if (a->level >= FEATURE_LEVEL_ACCOUNTS && row.stage == OWNER_LIVES) {
-        rows_fail(a->rows, user_find_ties(a->rows->txn, &row, &ties));
+        rows_fail(a->rows, user_find_ties(a->rows->txn, &row, a->rows->system.time_ms, &ties));
+    }
+    if (ties.was_renamed) {
+        return apply_refuse(a, REFUSAL_USER_RENAMED);
     }
     if (ties.unheard_store != 0) {
         return apply_refuse(a, REFUSAL_HOME_UNHEARD);
     }
-    if (ties.has_uncopied_mail && !c->left && !c->uncopied) {
+    if (!c->left && row.stage == OWNER_LIVES &&
+        (row.home.uncopied != UNCOPIED_NONE || (ties.has_waiting_mail && !c->uncopied))) {
         return apply_refuse(a, REFUSAL_USER_UNCOPIED);
     }
     enum status s = c->to != 0 || row.moves_to != 0 ? plan_move(a, &row, c->to) : OK;

@@ -223,9 +223,10 @@ enum status query_holdings(struct query *q, const Mq__QueryHoldings *c)
         }
         if (q->result.n_holdings == 1) {
             struct user_ties ties;
-            query_fail(q, user_find_ties(q->txn, &owner, &ties));
+            query_fail(q, user_find_ties(q->txn, &owner, q->system.time_ms, &ties));
+            q->result.holdings[0]->was_renamed = ties.was_renamed;
             q->result.holdings[0]->unheard_store = query_store_name(q, ties.unheard_store);
-            q->result.holdings[0]->has_uncopied_mail = ties.has_uncopied_mail;
+            q->result.holdings[0]->has_waiting_mail = ties.has_waiting_mail;
         }
         return s;
     }

@@ -76,7 +76,7 @@ const struct option_row option_rows[] = {
     ROW("old-host-is-off", 0, false, OPTION_TEXT, old_host, "TEXT",
         "how you have ended logins and deliveries at the old home; it is recorded"),
     ROW("uncopied", 0, false, OPTION_YES, uncopied, NULL,
-        "also users with mail at one site only; a failover may then lack that mail"),
+        "also users whose mail waits for its copy; a failover may then lack that mail"),
     ROW("priority", 0, false, OPTION_TEXT, priority, "CLASS", "priority class of the user"),
     ROW("messages", 0, false, OPTION_YES, messages, NULL, "show the messages too"),
     ROW("since", 0, false, OPTION_TEXT, since, "POINT",

@@ -12,6 +12,7 @@
 #include "ctl/client/burst.h"
 #include "ctl/client/plan.h"
 #include "ctl/mail/user.h"
+#include "proto/refusal.h"
 #include "proto/states.h"
 
 #define PLAN_LINES 20u
@@ -65,18 +66,28 @@ static enum status take_shard(void *arg, size_t i, Mq__QueryResult *result)
 /* The shard refuses these users, too. But a plan that is refused removes none of the others. */
 static enum status check_ties(struct ctl *c, const Mq__UserHoldings *u)
 {
-    if (u->unheard_store[0] != '\0') {
-        return ctl_refuse(
-            c, STATUS_CONFLICT,
-            "%s has not reported since %s moved, and would serve the old mail again. "
-            "Wait until it is back. Only if it is retired: clusterctl store forget %s",
-            u->unheard_store, u->user, u->unheard_store);
+    if (u->was_renamed) {
+        return ctl_refuse(c, STATUS_CONFLICT, "%s: %s", u->user,
+                          refusal_text(REFUSAL_USER_RENAMED));
     }
-    if (u->has_uncopied_mail && !c->arguments.options.uncopied) {
+    if (u->unheard_store[0] != '\0') {
         return ctl_refuse(c, STATUS_CONFLICT,
-                          "some mail of %s is at one site only. Try again when it is copied; a "
-                          "disabled or renamed account must be enabled for that. If this mail "
-                          "needs no copy, as for an excluded user, add --uncopied",
+                          "%s has not reported since %s moved or ended, and would keep the old "
+                          "mail under that name. Try again after its next scan, or when it is "
+                          "back. Only if it is retired: clusterctl store forget %s",
+                          u->unheard_store, u->user, u->unheard_store);
+    }
+    if (u->home != NULL && u->home->uncopied != UNCOPIED_NONE) {
+        return ctl_refuse(c, STATUS_CONFLICT,
+                          "%s is disabled or renamed, and some of its mail is at one site only. "
+                          "Enable it until it is copied, and try again. While its home is up, you "
+                          "may remove its directory there instead",
+                          u->user);
+    }
+    if (u->has_waiting_mail && !c->arguments.options.uncopied) {
+        return ctl_refuse(c, STATUS_CONFLICT,
+                          "some mail of %s is at one site only. Try again when it is copied. If "
+                          "this user is excluded from copying, add --uncopied",
                           u->user);
     }
     return OK;
@@ -97,7 +108,7 @@ static enum status take_mail(void *arg, size_t i, Mq__QueryResult *result)
                         u->home != NULL && u->home->account == ACCOUNT_ABSENT
                             ? "absent, and its mail is not counted"
                             : COUNT(u->messages, "message", "messages"),
-                        u->has_uncopied_mail ? ". Some mail is at one site only" : "");
+                        u->has_waiting_mail ? ". Some mail is at one site only" : "");
         }
         plan_add_text(r->plan, u->user);
         plan_add_number(r->plan, u->messages);

@@ -152,6 +152,7 @@ def test_the_copy_of_an_ended_account_is_kept_and_expires(sites, beijing, shangh
     shutil.rmtree(beijing.dovecot.home(USERS[5]))
     wait_until(sites, USERS[5], "ended")
     wait_for_sweeps(beijing)
+    eventually(lambda: cluster.ctl("user remove 'user[45]@*' --plan"))
     cluster.change("user remove 'user[45]@*'", confirm="'user[45]@*'")
     wait_until(sites, USERS[4], "absent")  # it still has its mail
     wait_for_sweeps(beijing)
@@ -175,6 +176,30 @@ def test_a_renamed_account_keeps_its_copy_although_its_name_comes_first(sites, b
     wait_until(sites, LEFT, "ended")
     eventually(cluster.says_all_mail_is_twice)
     assert (shanghai.dovecot.home(new) / "Maildir").stat().st_ino == copy
+    for command in (f"user remove {LEFT} --plan", f"user move {LEFT} mail-shanghai"):
+        assert "30 days after the rename" in cluster.ctl(command, code=None).stderr
+
+
+@pytest.mark.in_turn
+@pytest.mark.seconds(40)
+def test_an_ended_account_stays_in_the_record_until_its_copy_knows(sites, beijing, shanghai,
+                                                                   cluster, ledger):
+    """The account is the last one of its shard, and the feed of the copy starts anew."""
+    start(sites, ledger, mode="manual")
+    cluster.ctl(f"user move {LEFT} mail-shanghai")
+    eventually(lambda: len(cluster.ask(f"home show {LEFT}")["stores"]), equals=2)
+    eventually(cluster.says_all_mail_is_twice)
+    shanghai.feed.stop()
+    remove(sites, LEFT)
+    shutil.rmtree(beijing.dovecot.home(LEFT))
+    ledger.forget(LEFT)
+    wait_until(sites, LEFT, "ended")
+    removal = f"user remove {LEFT} --confirm {LEFT} --reason test"
+    assert "shanghai has not reported since" in cluster.ctl(removal, code=None).stderr
+    shanghai.feed.start()
+    eventually(lambda: cluster.ctl(removal))
+    eventually(lambda: ended(shanghai))
+    assert not shanghai.dovecot.home(LEFT).exists()
 
 
 @pytest.mark.in_turn
@@ -291,7 +316,7 @@ def test_status_counts_each_disabled_account_without_a_whole_copy(sites, beijing
         ledger.client(connected).appends_in(imap)
     eventually(lambda: without_copy(cluster), equals=3)
     assert not re.search("two sites|: 0 messages", cluster.details())
-    refused = cluster.ctl(f"user remove {behind} --confirm {behind} --reason test", code=None)
+    refused = cluster.ctl(f"user remove {behind} --uncopied --plan", code=None)
     assert refused.returncode != 0 and "one site only" in refused.stdout + refused.stderr
 
     print("A switchover leaves these accounts where their mail is. The advice cures them.")

@@ -487,6 +487,7 @@ def test_mail_around_a_quick_change_of_owner_is_not_lost_or_mixed_up(sites, beij
     eventually(lambda: ended(shanghai, gone))
     beijing.feed.wait_for_sweeps(2)
     for user in (dormant, gone):
+        eventually(lambda: cluster.ctl(f"user remove {user} --plan"))
         cluster.change(f"user remove {user}", confirm=user)
 
     print("Two names are swapped. An older account is copied onto a third, as mv does to a disk.")
@@ -912,6 +913,10 @@ def test_user_remove_costs_no_mail_in_a_second_fire(sites, beijing, shanghai, cl
     assert refused.returncode != 0 and "at one site only" in refused.stderr
     cluster.change(f"user remove {ANNA} --uncopied", confirm=ANNA)
     eventually(lambda: is_reported_again(ANNA))
+    shanghai.feed.wait_for_sweeps(2)
+    shanghai.feed.stop()
+    shanghai.feed.start()
+    eventually(sites.stage, equals="armed")
     beijing.feed.freeze()
     cluster.change(f"user remove {BORIS}", confirm=BORIS)
     beijing.burn()
@@ -923,6 +928,35 @@ def test_user_remove_costs_no_mail_in_a_second_fire(sites, beijing, shanghai, cl
     cluster.change(f"{hint[1].replace('STORE', 'shanghai')} --old-host-is-off burnt", confirm=BORIS)
     boris = ledger.client(BORIS)
     eventually(lambda: set(boris.reads(at=shanghai)), equals=boris.accepted)
+
+
+@pytest.mark.full_only
+@pytest.mark.seconds(150)
+def test_the_advice_of_status_ends_the_wait_of_an_excluded_and_of_a_moved_user(
+        sites, beijing, shanghai, cluster, ledger, full):
+    """Anna is excluded with uncopied mail. Boris changes the shard just before the fire."""
+    office = Office(sites, ledger, full, [ANNA, BORIS, CHEN, "stays@beijing.test"])
+    copy_again = office.gets_uncopied_mail(ANNA)
+    for site in sites:
+        site.feed.stop()
+        site.feed.settings["dovecot.exclude_users"] = ANNA
+        site.feed.configure("--yes", code=None)
+        site.feed.start()
+    copy_again()
+    eventually(sites.stage, equals="armed")
+    beijing.feed.wait_for_sweeps(2)
+    beijing.feed.freeze()
+    cluster.ctl(f"user move {BORIS} mail-shanghai")
+    beijing.burn()
+
+    waits = eventually(lambda: cluster.findings()["MQ-HOME-WAITS"], seconds=120)
+    cluster.change(re.search("clusterctl (user remove .*) --plan", waits["hint"])[1], confirm=ANNA)
+    cluster.change(f"failover --user {BORIS} --to shanghai --old-host-is-off burnt", confirm=BORIS)
+    boris, anna = ledger.client(BORIS), ledger.client(ANNA)
+    eventually(lambda: set(boris.reads(at=shanghai)), equals=boris.accepted)
+    shadows.wait_until_replayed(shanghai)
+    eventually(lambda: set(anna.reads(at=shanghai)), equals=anna.accepted)
+    eventually(lambda: not {"MQ-HOME-WAITS", "MQ-SHADOW-REPLAY"} & set(cluster.findings()))
 
 
 @pytest.mark.full_only

@@ -928,6 +928,67 @@ static const char *noted(struct rig *r)
     return text;
 }
 
+static void an_ended_name_stays_until_each_store_has_reported_and_a_renamed_one_a_month(void)
+{
+    RIG_COMMAND(c, USER_REMOVE, user_remove, Mq__UserRemove, MQ__USER_REMOVE__INIT);
+    RIG_COMMAND(p, STORE_POSITION, store_position, Mq__StorePosition, MQ__STORE_POSITION__INIT);
+    c_user_remove.user = (char *)(uintptr_t) "ada";
+    c_user_remove.uncopied = true;
+    p_store_position.store = (char *)(uintptr_t) "copy";
+    for (uint8_t renamed = 0; renamed < 2; renamed++) {
+        struct rig r;
+        uint8_t bytes[RENAMES_BYTES_MAX];
+        open_two(&r);
+        struct renames renames = {.n = renamed,
+                                  .all = {{.inbox = {{7}}, .ended_ms = r.time_ms, .heir = 1}}};
+        CHECK_OK(tell_home(&r, (Mq__Account){.state = ACCOUNT_ENDED,
+                                             .ended_ms = r.time_ms,
+                                             .renames = {renames_encode(&renames, bytes), bytes}}));
+        if (renamed) {
+            CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_USER_RENAMED);
+            r.time_ms += USER_LEFT_MS;
+        }
+        CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_HOME_UNHEARD);
+        p_store_position.complete_wall_ms = r.time_ms;
+        CHECK_OK(rig_run(&r, &p));
+        c_user_remove.to = 2;
+        CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_MOVE_ENDED);
+        c_user_remove.to = 0;
+        CHECK_OK(rig_run(&r, &c));
+        rig_close(&r);
+    }
+}
+
+static void no_flag_removes_an_absent_user_whose_mail_lacks_its_copy(void)
+{
+    struct rig r;
+    RIG_COMMAND(c, USER_REMOVE, user_remove, Mq__UserRemove, MQ__USER_REMOVE__INIT);
+    c_user_remove.user = (char *)(uintptr_t) "ada";
+    c_user_remove.uncopied = true;
+    open_two(&r);
+    CHECK_OK(tell_home(&r, (Mq__Account){.state = ACCOUNT_ABSENT}));
+    CHECK_REFUSED(&r, rig_run(&r, &c), REFUSAL_USER_UNCOPIED);
+    rig_close(&r);
+}
+
+static void a_user_who_has_just_come_from_another_shard_can_fail_over(void)
+{
+    struct rig r;
+    RIG_COMMAND(c, OWNER, owner, Mq__Owner, MQ__OWNER__INIT);
+    c_owner.user = (char *)(uintptr_t) "ada";
+    c_owner.home = (char *)(uintptr_t) "beijing";
+    c_owner.generation = 1;
+    c_owner.arrives = true;
+    rig_open(&r, 1);
+    CHECK_OK(rig_run(&r, &c));
+    CHECK_OK(report_said(&r, "copy", "A1"));
+    CHECK_STR_EQ(home(&r), "none");
+    CHECK_OK(set_home(&r, "copy", 0, ""));
+    CHECK_OK(confirm(&r, "copy", 2));
+    CHECK_STR_EQ(home(&r), "copy 2");
+    rig_close(&r);
+}
+
 static void the_row_of_an_absent_user_says_where_mail_lacks_its_copy(void)
 {
     struct rig r;
@@ -1495,6 +1556,9 @@ CHECK_MAIN
     RUN(a_moved_user_is_removed_only_when_the_old_home_has_reported_since);
     RUN(a_user_whose_mail_waits_for_its_copy_is_removed_only_if_the_command_says_so);
     RUN(the_next_home_may_decline_only_a_released_user);
+    RUN(an_ended_name_stays_until_each_store_has_reported_and_a_renamed_one_a_month);
+    RUN(no_flag_removes_an_absent_user_whose_mail_lacks_its_copy);
+    RUN(a_user_who_has_just_come_from_another_shard_can_fail_over);
     RUN(the_row_of_an_absent_user_says_where_mail_lacks_its_copy);
     RUN(a_message_that_is_younger_than_the_last_report_has_no_copy);
     RUN(only_an_order_that_names_the_user_opens_a_former_inbox);
