@@ -29,13 +29,15 @@ void positions_swept(struct positions *p, uint32_t sweep, uint64_t started_ms)
 
 struct gathering {
     struct positions *p;
-    uint64_t shardless_ms; /* the earliest of the users whose shard is not known */
+    uint64_t shardless_ms;         /* the earliest of the users whose shard is not known */
+    bool has_unlisted[SHARDS_MAX]; /* the list lacks a user who may still get mail */
 };
 
 static void gather_user(void *arg, struct feed_user *u)
 {
     struct gathering *g = arg;
     if ((int32_t)(u->seen - g->p->sweep) < 0 || u->unassigned) {
+        g->has_unlisted[u->shard % SHARDS_MAX] |= u->unknown == 0 && u->mailboxes_n > 0;
         return; /* no longer a user of this host, or of no shard */
     }
     if (u->shard == SHARD_DIRECTORY) {
@@ -58,7 +60,7 @@ static void gather(struct positions *p)
     for (unsigned i = 0; i < SHARDS_MAX; i++) {
         struct shard_position *s = &p->shards[i];
         s->clean_ms = s->known ? s->clean_ms : p->swept_ms;
-        s->known |= s->has_names;
+        s->known |= s->has_names && !g.has_unlisted[i] && !p->world->nobody_listed;
         s->clean_ms = g.shardless_ms < s->clean_ms ? g.shardless_ms : s->clean_ms;
     }
 }

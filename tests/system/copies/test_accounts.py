@@ -181,6 +181,20 @@ def test_a_renamed_account_keeps_its_copy_although_its_name_comes_first(sites, b
 
 
 @pytest.mark.in_turn
+@pytest.mark.seconds(30)
+def test_a_store_that_lists_no_user_calls_no_mail_reported(sites, beijing, cluster, ledger):
+    """Dovecot still knows these users, so they get mail."""
+    def behind_seconds():
+        return max(row["behind_seconds"] for row in cluster.ask("store list")["stores"]
+                   if row["store"] == "beijing")
+
+    start(sites, ledger)
+    beijing.dovecot.users_file.write_text("")
+    beijing.feed.wait_for_sweeps(2)
+    eventually(lambda: behind_seconds() > 15)
+
+
+@pytest.mark.in_turn
 @pytest.mark.seconds(40)
 def test_an_ended_account_stays_in_the_record_until_its_copy_knows(sites, beijing, shanghai,
                                                                    cluster, ledger):
